@@ -3,8 +3,6 @@
 use plait_tests::cluster::{Cluster, Ran, binary, run};
 use plait_tests::{need, wait};
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -148,13 +146,8 @@ impl Machines<'_> {
     }
 
     fn is_ready(&self, node: u8) -> bool {
-        let ask = || -> std::io::Result<String> {
-            let mut stream = TcpStream::connect(("127.0.0.1", self.cluster.admin_port(node)))?;
-            stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n")?;
-            let mut answer = String::new();
-            stream.read_to_string(&mut answer).map(|_| answer)
-        };
-        ask().is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
+        plait_tests::http::get(self.cluster.admin_port(node), "/readyz")
+            .is_ok_and(|answer| answer.starts_with("HTTP/1.1 200"))
     }
 
     #[track_caller]

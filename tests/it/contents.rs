@@ -6,8 +6,7 @@ use plait_tests::cluster::{Cluster, Process, run};
 use plait_tests::{need, wait};
 use serde_json::{Value, json};
 use std::fs::{self, File, OpenOptions};
-use std::io::{Read, Write};
-use std::net::TcpStream;
+use std::io::Write;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -41,11 +40,7 @@ fn account(cluster: &Cluster, node: u8) -> Value {
 }
 
 fn http(cluster: &Cluster, node: u8, route: &str) -> String {
-    let mut stream = TcpStream::connect(("127.0.0.1", cluster.admin_port(node))).unwrap();
-    write!(stream, "GET {route} HTTP/1.1\r\nHost: n\r\nConnection: close\r\n\r\n").unwrap();
-    let mut answer = String::new();
-    stream.read_to_string(&mut answer).unwrap();
-    answer
+    plait_tests::http::get(cluster.admin_port(node), route).unwrap()
 }
 
 /// Flips one bit of a node's first pack, at this distance from the beginning of a content.

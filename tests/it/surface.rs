@@ -15,7 +15,7 @@ use plait_tests::raw::{Raw, Told};
 use plait_tests::tree::root;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -134,13 +134,8 @@ fn names(surface: &mut Surface) {
 /// Adds what the ports of a node offer.
 fn ports(cluster: &Cluster, surface: &mut Surface) {
     for route in ["/metrics", "/livez", "/readyz", "/primaryz"] {
-        let mut stream =
-            std::net::TcpStream::connect(("127.0.0.1", cluster.admin_port(1))).expect("the node listens");
-        let mut answer = String::new();
-        write!(stream, "GET {route} HTTP/1.0\r\n\r\n")
-            .and_then(|()| stream.read_to_string(&mut answer))
-            .expect("HTTP");
-        surface.extend((!answer.starts_with("HTTP/1.0 404")).then(|| format!("route {route}")));
+        let answer = plait_tests::http::get(cluster.admin_port(1), route).expect("the node answers");
+        surface.extend((!answer.starts_with("HTTP/1.1 404")).then(|| format!("route {route}")));
         let metrics = answer.lines().filter_map(|line| line.strip_prefix("# TYPE "));
         surface.extend(metrics.map(|metric| format!("metric {metric}")));
     }

@@ -4,6 +4,7 @@
 //! Plait's crates, so they can use only what a user has.
 
 pub mod cluster;
+pub mod http;
 pub mod load;
 pub mod need;
 pub mod ports;

@@ -58,10 +58,7 @@ impl Raw {
         stream.set_nodelay(true).ok()?;
         let mut raw = Raw { stream };
         let (_, greeting) = raw.packet().filter(|(_, greeting)| greeting[0] == 10)?;
-        let version = greeting[1..].iter().position(|byte| *byte == 0).expect("a version") + 2;
-        let mut salt = greeting[version + 4..version + 12].to_vec();
-        salt.extend_from_slice(&greeting[version + 31..version + 43]);
-        Some((raw, salt))
+        Some((raw, salt(&greeting)))
     }
 
     /// Opens a connection and logs in. `None` if nobody serves at this port now.
@@ -120,11 +117,11 @@ impl Raw {
             _ => {}
         }
         // The columns end with an EOF packet, and so do the rows.
-        let eof = |packet: &[u8]| packet.first() == Some(&0xfe) && packet.len() < 9;
+
         loop {
             match self.packet() {
                 None => return Told::Gone,
-                Some((_, packet)) if eof(&packet) => break,
+                Some((_, packet)) if is_eof(&packet) => break,
                 Some(_) => {}
             }
         }
@@ -132,7 +129,7 @@ impl Raw {
         loop {
             match self.packet() {
                 None => return Told::Gone,
-                Some((_, packet)) if eof(&packet) => return Told::Rows(rows),
+                Some((_, packet)) if is_eof(&packet) => return Told::Rows(rows),
                 Some((_, packet)) if packet.first() == Some(&0xff) => return error(&packet),
                 Some((_, packet)) => rows.push(cells(&packet)),
             }
@@ -159,7 +156,17 @@ impl Raw {
     }
 }
 
-fn error(packet: &[u8]) -> Told {
+pub fn is_eof(packet: &[u8]) -> bool {
+    packet.first() == Some(&0xfe) && packet.len() < 9
+}
+
+/// The salt for the password, from a server's greeting.
+pub fn salt(greeting: &[u8]) -> Vec<u8> {
+    let version = greeting[1..].iter().position(|byte| *byte == 0).expect("a version") + 2;
+    [&greeting[version + 4..version + 12], &greeting[version + 31..version + 43]].concat()
+}
+
+pub fn error(packet: &[u8]) -> Told {
     let code = u16::from_le_bytes([packet[1], packet[2]]);
     let text = String::from_utf8_lossy(&packet[3..]).into_owned();
     match text.strip_prefix('#') {
@@ -169,7 +176,7 @@ fn error(packet: &[u8]) -> Told {
 }
 
 /// Reads the cells of a row in the text protocol.
-fn cells(mut row: &[u8]) -> Vec<Option<String>> {
+pub fn cells(mut row: &[u8]) -> Vec<Option<String>> {
     let mut cells = Vec::new();
     while let Some(first) = row.first() {
         let (bytes, length) = match first {

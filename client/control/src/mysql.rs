@@ -1,17 +1,13 @@
-//! The client for servers that speak MySQL's protocol, Plait's or others. It is a library that is not ours.
+//! The client of [`crate::real::sql`] for a load, which sets its own deadlines and takes all values as text.
 
 use crate::cluster::Login;
+use crate::real::sql::{self, OUTCOME_UNKNOWN};
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, Error, IoError, OptsBuilder, Row, Value};
+use mysql_async::{Conn, Error, IoError};
+use plait_library::Value;
 use plait_load::{Answer, Got};
 use std::net::SocketAddr;
 use std::time::Duration;
-
-/// Largest packet, and the time that a server waits for an idle client. Without them, the library would ask the server.
-const PACKET_BYTES_MAX: usize = 16 << 20;
-const IDLE_S: usize = 28_800;
-/// Error number of a commit whose outcome the server does not know.
-const OUTCOME_UNKNOWN: u16 = 1180;
 
 /// An open connection that is logged in.
 pub struct Connection(Conn);
@@ -57,18 +53,10 @@ impl Connection {
     }
 
     pub async fn to(host: &str, port: u16, login: &Login) -> Result<Connection, String> {
-        let opts = OptsBuilder::default()
-            .ip_or_hostname(host)
-            .tcp_port(port)
-            .user(Some(&login.user))
-            .pass(Some(&login.password))
-            .db_name(Some(&login.database))
-            .prefer_socket(false)
-            .tcp_nodelay(true)
-            .max_allowed_packet(Some(PACKET_BYTES_MAX))
-            .wait_timeout(Some(IDLE_S))
-            .stmt_cache_size(0);
-        Conn::new(opts).await.map(Connection).map_err(why)
+        sql::connect(host, port, [&login.user, &login.password, &login.database])
+            .await
+            .map(Connection)
+            .map_err(why)
     }
 
     /// Runs a statement that returns no rows.
@@ -81,27 +69,23 @@ impl Connection {
 
     /// Runs a statement. After [`Answer::Lost`] the connection must not be used again.
     pub async fn ask(&mut self, sql: &str) -> Answer {
-        let got = async {
-            let mut result = self.0.query_iter(sql).await?;
-            let (affected, insert_id) = (result.affected_rows(), result.last_insert_id().unwrap_or_default());
-            let rows: Vec<Row> = result.collect().await?;
-            result.drop_result().await?;
-            let rows = rows.into_iter().map(|row| row.unwrap().into_iter().map(text).collect()).collect();
-            Ok(Got { rows, affected, insert_id })
-        };
-        match got.await {
-            Ok(got) => Answer::Done(got),
+        match sql::ask(&mut self.0, sql.as_bytes()).await {
+            Ok(mut answer) => {
+                let first = answer.results.swap_remove(0);
+                let rows = first.rows.into_iter().map(|row| row.into_iter().map(text).collect()).collect();
+                Answer::Done(Got { rows, affected: first.affected, insert_id: first.insert_id as u64 })
+            }
             Err(Error::Server(refusal)) => Answer::Refused { code: refusal.code, text: refusal.message },
             Err(error) => Answer::Lost(why(error)),
         }
     }
 }
 
-/// The text protocol has only bytes and NULL.
 fn text(value: Value) -> Option<String> {
     match value {
-        Value::NULL => None,
+        Value::Null => None,
+        Value::Text(text) => Some(text),
         Value::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
-        other => Some(other.as_sql(true)),
+        number => Some(number.to_string()),
     }
 }

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 /// Errors after which the same transaction may succeed: a changed row, not ready, lock wait timeout, deadlock.
 const PASSING: [u16; 4] = [1020, 1047, 1205, 1213];
 /// The error of a commit whose outcome the server does not know.
-const OUTCOME_UNKNOWN: u16 = 1180;
+pub const OUTCOME_UNKNOWN: u16 = 1180;
 
 pub struct Session {
     /// `None` after a statement without an answer.
@@ -44,7 +44,8 @@ fn values(row: Row) -> Vec<Value> {
     row.unwrap().into_iter().zip(columns.iter()).map(value).collect()
 }
 
-async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::Error> {
+/// Runs statements that are separated by semicolons, until one fails.
+pub async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::Error> {
     let (mut answer, mut result) = (Answer::default(), connection.query_iter(text).await?);
     loop {
         let columns = result.columns_ref().iter().map(|column| column.name_str().into_owned()).collect();
@@ -61,6 +62,11 @@ async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::
             break;
         }
     }
+    Ok(answer)
+}
+
+async fn ask_with_warnings(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::Error> {
+    let mut answer = ask(connection, text).await?;
     if connection.get_warnings() > 0 {
         let warning = |(level, code, message)| Warning { level, code, message };
         answer.warnings = connection.query_map("SHOW WARNINGS", warning).await?;
@@ -68,21 +74,27 @@ async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::
     Ok(answer)
 }
 
+/// Logs in. An empty database selects none.
+pub async fn connect(
+    host: &str,
+    port: u16,
+    [user, password, database]: [&str; 3],
+) -> Result<Conn, mysql_async::Error> {
+    let options = OptsBuilder::default()
+        .ip_or_hostname(host)
+        .tcp_port(port)
+        .prefer_socket(false)
+        .user(Some(user))
+        .pass(Some(password))
+        .db_name(Some(database).filter(|name| !name.is_empty()));
+    // With these two the library asks the server nothing, so a node outside the Primary component takes the login.
+    Conn::new(options.max_allowed_packet(Some(1 << 30)).wait_timeout(Some(28_800))).await
+}
+
 impl Session {
-    /// Logs in at a port of 127.0.0.1. An empty database selects none. `patience` bounds the login, and each statement.
-    pub async fn open(
-        port: u16,
-        [user, password, database]: [&str; 3],
-        patience: Duration,
-    ) -> Result<Session, Error> {
-        let options = OptsBuilder::default().ip_or_hostname("127.0.0.1").tcp_port(port).prefer_socket(false);
-        let options = options
-            .user(Some(user))
-            .pass(Some(password))
-            .db_name(Some(database).filter(|name| !name.is_empty()));
-        // With these two the library asks the server nothing, so a node outside the Primary component takes the login.
-        let options = options.max_allowed_packet(Some(1 << 30)).wait_timeout(Some(28_800));
-        match timeout(patience, Conn::new(options)).await {
+    /// Logs in at a port of 127.0.0.1. `patience` bounds the login, and each statement.
+    pub async fn open(port: u16, login: [&str; 3], patience: Duration) -> Result<Session, Error> {
+        match timeout(patience, connect("127.0.0.1", port, login)).await {
             Ok(Ok(connection)) => Ok(Session { connection: Some(connection), patience }),
             Ok(Err(error)) => Err(refusal(error, |why| Error::Unreachable { why })),
             Err(_) => {
@@ -112,7 +124,7 @@ impl Session {
     pub async fn run(&mut self, text: &[u8]) -> Result<Answer, Error> {
         let lost = || Error::Unreachable { why: "the session has lost its connection".to_owned() };
         let mut connection = self.connection.take().ok_or_else(lost)?;
-        let answer = match timeout(self.patience, ask(&mut connection, text)).await {
+        let answer = match timeout(self.patience, ask_with_warnings(&mut connection, text)).await {
             Ok(answer) => answer.map_err(|error| refusal(error, |why| Error::Unknown { why })),
             Err(_) => Err(Error::Unknown { why: "the server did not answer before the deadline".to_owned() }),
         };

@@ -3,27 +3,16 @@
 
 use crate::clients::{ACCOUNTS, BALANCE, NODES, PATIENCE, SQL_PORT, Shared};
 use crate::trace::Trace;
-use sha1::{Digest, Sha1};
+use plait_tests::raw::{
+    COM_QUERY, COM_STMT_EXECUTE, COM_STMT_PREPARE, Told, cells, error, is_eof, response, salt,
+};
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 use turmoil::net::TcpStream;
 
-const COM_QUERY: u8 = 3;
-const COM_STMT_PREPARE: u8 = 22;
-const COM_STMT_EXECUTE: u8 = 23;
 /// The server's error number for a COMMIT with an unknown outcome.
 const UNKNOWN: u16 = 1180;
-
-/// Answer to a command.
-#[derive(Debug)]
-enum Told {
-    Ok,
-    /// The first column of each row, as text. `None` is NULL.
-    Rows(Vec<Option<String>>),
-    Prepared(u32),
-    Error(u16, String),
-}
 
 /// An open connection that is logged in.
 struct Connection {
@@ -41,22 +30,16 @@ impl Connection {
         let stream = TcpStream::connect(format!("{}:{SQL_PORT}", NODES[node])).await?;
         let mut connection = Connection { stream, insert: 0 };
         let greeting = connection.packet().await?;
-        let version =
-            greeting[1..].iter().position(|byte| *byte == 0).ok_or_else(|| broken("no version"))? + 2;
-        let salt = [&greeting[version + 4..version + 12], &greeting[version + 31..version + 43]].concat();
-        connection.send(1, &response(&salt)).await?;
+        connection.send(1, &response(&salt(&greeting))).await?;
         connection.expect_ok().await?;
         connection.query("SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE").await?;
         connection.send(0, &[&[COM_STMT_PREPARE], &b"INSERT INTO ledger VALUES (?, ?)"[..]].concat()).await?;
-        match connection.told(true).await? {
-            Told::Prepared(number) => connection.insert = number,
-            other => return Err(broken(&format!("a prepared statement was expected, not {other:?}"))),
-        }
+        connection.insert = connection.prepared().await?;
         Ok(connection)
     }
 
     async fn expect_ok(&mut self) -> io::Result<()> {
-        match self.told(false).await? {
+        match self.told().await? {
             Told::Ok => Ok(()),
             other => Err(broken(&format!("an OK was expected, not {other:?}"))),
         }
@@ -85,22 +68,23 @@ impl Connection {
         Ok(())
     }
 
-    async fn told(&mut self, prepares: bool) -> io::Result<Told> {
+    /// Reads the answer to a PREPARE, and returns the statement's id.
+    async fn prepared(&mut self) -> io::Result<u32> {
+        let first = self.packet().await?;
+        if first.first() != Some(&0x00) {
+            return Err(broken(&format!("a prepared statement was expected, not {:?}", error(&first))));
+        }
+        for _ in [&first[7..9], &first[5..7]].into_iter().filter(|count| *count != [0, 0]) {
+            self.skip().await?;
+        }
+        Ok(u32::from_le_bytes(first[1..5].try_into().expect("four bytes")))
+    }
+
+    async fn told(&mut self) -> io::Result<Told> {
         let first = self.packet().await?;
         match first.first() {
-            Some(0x00) if prepares => {
-                let number = u32::from_le_bytes(first[1..5].try_into().expect("four bytes"));
-                let counts = [&first[7..9], &first[5..7]].map(|n| u16::from_le_bytes([n[0], n[1]]));
-                for _ in counts.iter().filter(|count| **count > 0) {
-                    self.skip().await?;
-                }
-                return Ok(Told::Prepared(number));
-            }
             Some(0x00) => return Ok(Told::Ok),
-            Some(0xff) => {
-                let code = u16::from_le_bytes([first[1], first[2]]);
-                return Ok(Told::Error(code, String::from_utf8_lossy(&first[3..]).into_owned()));
-            }
+            Some(0xff) => return Ok(error(&first)),
             _ => self.skip().await?,
         }
         let mut rows = Vec::new();
@@ -109,16 +93,13 @@ impl Connection {
             if is_eof(&row) {
                 return Ok(Told::Rows(rows));
             }
-            rows.push(match row.first() {
-                Some(0xfb) | None => None,
-                Some(n) => Some(String::from_utf8_lossy(&row[1..=usize::from(*n)]).into_owned()),
-            });
+            rows.push(cells(&row));
         }
     }
 
     async fn query(&mut self, text: &str) -> io::Result<Told> {
         self.send(0, &[&[COM_QUERY], text.as_bytes()].concat()).await?;
-        self.told(false).await
+        self.told().await
     }
 
     async fn insert(&mut self, id: i64, amount: i64) -> io::Result<Told> {
@@ -129,29 +110,8 @@ impl Connection {
         body.extend_from_slice(&id.to_le_bytes());
         body.extend_from_slice(&amount.to_le_bytes());
         self.send(0, &body).await?;
-        self.told(false).await
+        self.told().await
     }
-}
-
-fn is_eof(packet: &[u8]) -> bool {
-    packet.first() == Some(&0xfe) && packet.len() < 9
-}
-
-/// Answers a greeting, as user `plait` with password `plait` and database `shop`.
-fn response(salt: &[u8]) -> Vec<u8> {
-    // LONG_PASSWORD, CONNECT_WITH_DB, PROTOCOL_41, SECURE_CONNECTION, PLUGIN_AUTH.
-    let capabilities: u32 = 0x1 | 0x8 | 0x200 | 0x8000 | 0x8_0000;
-    let mut body = capabilities.to_le_bytes().to_vec();
-    body.extend_from_slice(&(1_u32 << 24).to_le_bytes());
-    body.push(45);
-    body.extend_from_slice(&[0; 23]);
-    body.extend_from_slice(b"plait\0");
-    let once = Sha1::digest(b"plait");
-    let salted = Sha1::new().chain_update(salt).chain_update(Sha1::digest(once)).finalize();
-    body.push(20);
-    body.extend(once.iter().zip(salted).map(|(a, b)| a ^ b));
-    body.extend_from_slice(b"shop\0mysql_native_password\0");
-    body
 }
 
 /// Outcome of a transfer.
@@ -200,7 +160,7 @@ impl Teller {
             connection.query("BEGIN").await?;
             let balance = match connection.query(&look).await? {
                 Told::Rows(rows) => {
-                    rows.into_iter().flatten().next().and_then(|text| text.parse::<i64>().ok())
+                    rows.into_iter().flatten().flatten().next().and_then(|text| text.parse::<i64>().ok())
                 }
                 _ => None,
             };
@@ -236,8 +196,8 @@ impl Teller {
         let connection = self.connections[node].as_mut().expect("it was used a moment ago");
         let (ended, text) = match timeout(PATIENCE, connection.query("COMMIT")).await {
             Ok(Ok(Told::Ok)) => (Ended::Yes, "yes".to_owned()),
-            Ok(Ok(Told::Error(UNKNOWN, text))) => (Ended::Unknown, text),
-            Ok(Ok(Told::Error(_, text))) => (Ended::No, text),
+            Ok(Ok(Told::Error(UNKNOWN, _, text))) => (Ended::Unknown, text),
+            Ok(Ok(Told::Error(_, _, text))) => (Ended::No, text),
             Ok(Ok(other)) => (Ended::Unknown, format!("{other:?}")),
             Ok(Err(error)) => (Ended::Unknown, error.to_string()),
             Err(_) => (Ended::Unknown, "nothing".to_owned()),
@@ -258,7 +218,8 @@ impl Teller {
             Ok(Ok(Told::Rows(rows))) => {
                 let mut book = shared.book();
                 book.reads += 1;
-                let total = rows.into_iter().flatten().next().and_then(|text| text.parse::<i64>().ok());
+                let total =
+                    rows.into_iter().flatten().flatten().next().and_then(|text| text.parse::<i64>().ok());
                 if total != Some(ACCOUNTS * BALANCE) {
                     book.violations.push(format!("a SUM on {} found a total of {total:?}", NODES[node]));
                 }

@@ -7,8 +7,6 @@ use plait_proto::client::v1::client_client::ClientClient;
 use plait_proto::{local, login};
 use plait_tests::ports::Ports;
 use std::fs;
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
@@ -142,11 +140,7 @@ impl Bench {
 
     /// Sends one HTTP request to the node's monitoring door. Returns status and body.
     pub fn http(&self, n: usize, path: &str) -> Option<(u16, String)> {
-        let mut stream = TcpStream::connect(("127.0.0.1", self.ports[n - 1][1])).ok()?;
-        stream.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
-        write!(stream, "GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n").ok()?;
-        let mut text = String::new();
-        stream.read_to_string(&mut text).ok()?;
+        let text = plait_tests::http::get(self.ports[n - 1][1], path).ok()?;
         let status = text.get(9..12)?.parse().ok()?;
         let body = text.split_once("\r\n\r\n").map(|(_, body)| body.to_owned())?;
         Some((status, body))
