@@ -6,7 +6,8 @@
 
 pub use plait_library::resp;
 pub use plait_library::{
-    Admin, Client, DiskRule, Done, Error, Isolation, LinkRule, Outcome, Policy, Rows, Script, Session, Value,
+    Admin, Client, DiskRule, Done, Error, Isolation, LinkRule, Outcome, Policy, Rows, Script, Session,
+    TestCluster, Value,
 };
 
 #[cfg(feature = "program")]

@@ -77,6 +77,9 @@ pub struct NodeStatus {
     pub sql_memory_full: bool,
     pub cache_role: CacheRole,
     pub cache_applied: u64,
+    /// The hash chains of the cache and the files. They are empty if the node is too old to report them.
+    pub cache_chain: String,
+    pub files_chain: String,
     pub cache_keys: u64,
     pub cache_bytes: u64,
     pub cache_clients: u64,

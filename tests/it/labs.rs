@@ -102,7 +102,7 @@ fn sit(learner: &Learner, id: &str) {
 /// A lab must refuse a learner who has done nothing and one who has made its mistake, and accept its solution.
 fn try_lab(id: &str) {
     let can_run = match &id[..2] {
-        "17" | "18" => plait_tests::need::site(),
+        "17" | "18" | "30" => plait_tests::need::site(),
         "19" => plait_tests::need::on_path("restic"),
         _ => true,
     };

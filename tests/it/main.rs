@@ -49,6 +49,7 @@ mod sizes;
 mod sql;
 mod stories;
 mod surface;
+mod sweep;
 mod tidy;
 mod tools;
 mod transactions;

@@ -175,6 +175,13 @@ fn the_path_of_a_cluster_that_survives() {
 }
 
 #[test]
+fn the_path_of_a_sweep() {
+    if plait_tests::need::program("mariadb") {
+        follow("readme-7", "README.md", "Find a bug in your checkout");
+    }
+}
+
+#[test]
 fn the_path_of_a_learner() {
     follow("readme-4", "README.md", "Learn it in a lab");
 }

@@ -26,6 +26,7 @@ impl Source {
         self.path.starts_with("proto/src/gen/")
             || self.path.starts_with("vendor/")
             || self.path.ends_with("Cargo.lock")
+            || self.path.ends_with("package-lock.json")
     }
 
     /// True for code that is not part of a node: tests and examples.

@@ -43,6 +43,9 @@ pub fn of_directory(dir: &Path) -> Result<Value, String> {
     let events = std::fs::read_to_string(dir.join("events.jsonl")).unwrap_or_default();
     let events: Vec<Value> = events.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
     let workload = document["workload"].as_str().unwrap_or("history");
+    if workload == "sweep" {
+        return Ok(json!({ "schema": SCHEMA, "verdict": document["verdict"], "sweep": document }));
+    }
     let mut operations = operations_of(&read(&history, &document["drawn_bytes"])?, workload, 0);
     name_clients(&mut operations, &document);
     let left_out = document["requests"].as_u64().unwrap_or(0).saturating_sub(operations.len() as u64);

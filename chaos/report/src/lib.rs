@@ -7,6 +7,7 @@ mod directory;
 mod history;
 mod page;
 pub mod stories;
+mod sweep;
 
 pub use comparison::{Part, comparison};
 pub use directory::of_directory;

@@ -45,6 +45,9 @@ const SCRIPTS: [&str; 6] = [
 
 /// Makes the page from data in the form `plait.report/1`. Any field may be missing.
 pub fn page(data: &Value) -> String {
+    if data["sweep"].is_object() {
+        return crate::sweep::page(&data["sweep"]);
+    }
     let title = data["title"].as_str().filter(|title| !title.is_empty()).unwrap_or("A run");
     let title = html(&clip_text(title, 200));
     let script = SCRIPTS.concat();

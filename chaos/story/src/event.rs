@@ -203,6 +203,8 @@ impl Event {
                 self.fact("protocol"),
                 self.fact("rules")
             ),
+
+            "aim_fired" => format!("fault {} has hit its request: {}", self.fact("id"), self.fact("request")),
             "site_down" => "the site is brought down: plait site down".into(),
             "unit_started" => "is started: plait start".into(),
             crate::real::EVENT => format!("its {}", crate::real::words(self)),

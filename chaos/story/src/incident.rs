@@ -23,6 +23,8 @@ pub enum Kind {
     /// The disks refuse all writes, so the processes end.
     FullDisk,
     SlowDisk,
+    /// A front door waits to fail one request.
+    Aimed,
     /// A real server has reported a trouble of its own.
     Server,
     Other,
@@ -182,6 +184,7 @@ fn of_links(event: &Event, later: &[Event]) -> Incident {
             let by = rest.rsplit(' ').next().unwrap_or_default();
             (Kind::Clock, format!("the clock of {} was shifted by {by}", list(&all)), all)
         }
+        "aim" => (Kind::Aimed, format!("a fault was aimed at one request ({rest})"), Vec::new()),
         "full-disk" => (Kind::FullDisk, format!("{disks} full"), all),
         "slow-disk" => {
             let by = rest.split_once(" by ").unwrap_or_default().1;

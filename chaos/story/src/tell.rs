@@ -390,6 +390,7 @@ impl Scene<'_> {
             Kind::Down => "Each confirmed row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
             Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can confirm none.",
             Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader hands over.",
+            Kind::Aimed => "The servers have lost nothing. Whether an order is lost or doubled depends on what the application does next.",
             Kind::Links | Kind::Server | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
         }.to_owned()];
         if self.runs_with("reads_locally") {

@@ -222,7 +222,7 @@ pub enum Verb {
     },
     #[command(flatten)]
     Disk(verb::fault::DiskVerb),
-    /// Undo one fault of links, clocks or disks, or all of them
+    /// Undo one fault of links, clocks, disks or requests, or all of them
     Heal {
         /// A fault as `status` lists it, as in f1 [default: all]
         id: Option<String>,
@@ -320,6 +320,8 @@ pub enum Verb {
     /// The same without a command of one's own, for programs that build this value.
     #[command(skip)]
     Drill { what: Vec<verb::drill::Deed> },
+    #[command(flatten)]
+    OwnTests(verb::own_tests::OwnTestsVerb),
     /// Run one trial on Plait's services and on the real ones, and show both
     Compare(verb::compare::CompareArgs),
     /// Run a workload that checks itself
@@ -390,6 +392,7 @@ impl Verb {
                 matches!(verb, SiteVerb::Exec { .. } | SiteVerb::Logs { .. } | SiteVerb::Cron { .. })
             }
             Verb::Sql(_) | Verb::Cache { .. } | Verb::Console(_) | Verb::Lab(_) => true,
+            Verb::OwnTests(verb) => verb.is_run(),
             _ => false,
         }
     }
@@ -540,7 +543,8 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
     {
         verb::attach::permit(&ctx, command.get_name())?;
     }
-    if !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
+    let is_run = matches!(&cli.verb, Verb::OwnTests(verb) if verb.is_run());
+    if !is_run && !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
     }
@@ -659,6 +663,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
         Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
         Verb::DrillWith(args) => return verb::drill::run_with(ctx, args).await,
+        Verb::OwnTests(verb) => return verb::own_tests::run(ctx, verb).await,
         Verb::Compare(args) => return verb::compare::run(ctx, args).await,
         Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
         Verb::Bench { .. }

@@ -1,5 +1,6 @@
 //! The subcommands (*verbs*) of `plait`, one file for each subcommand or group of subcommands.
 
+pub(crate) mod aim;
 pub mod attach;
 pub mod backup;
 pub mod bootstrap;
@@ -28,16 +29,19 @@ pub mod ls;
 pub(crate) mod manual_pages;
 pub mod node;
 pub mod node_events;
+pub mod own_tests;
 pub mod play;
 pub mod power;
 pub mod probe;
 pub mod project;
 pub mod risks;
 pub mod rotate;
+pub(crate) mod run;
 pub mod shop;
 pub mod site;
 pub mod sql;
 pub mod status;
+pub(crate) mod sweep;
 pub mod trial;
 pub(crate) mod undo;
 pub mod unit;

@@ -11,7 +11,7 @@ mod states;
 pub use plait_words::notice::Level;
 pub use probe::{Attempt, Probe, Probes};
 pub use reading::{Reading, ServiceReading};
-pub use states::States;
+pub use states::{SWEEP, States};
 
 use crate::context::Context;
 use crate::fail::Res;

@@ -19,6 +19,6 @@ pub mod version;
 pub use plait_proto::meter;
 pub use plait_real as real;
 pub use plait_supervisor::{
-    attached, backups, context, distribution, events, fail, faults, home, http, operation, ports, process,
-    programs, slot, supervise, tail, text,
+    aim, attached, backups, context, distribution, events, fail, faults, home, http, operation, ports,
+    process, programs, slot, supervise, tail, text,
 };

@@ -1,5 +1,6 @@
 //! The operations on a cluster, one file for each operation or group of operations.
 
+pub mod aim;
 pub mod attach;
 pub mod bootstrap;
 pub mod config;
@@ -15,6 +16,7 @@ pub mod findings;
 pub mod hosts;
 pub mod mend;
 pub mod node;
+pub mod owner;
 mod patience;
 pub mod ready;
 pub mod real;

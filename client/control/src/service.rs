@@ -107,6 +107,13 @@ pub trait Sql: Provider {
     /// True if a read sees each write that was confirmed before it began, and a hash chain covers all commits.
     fn is_strict(&self) -> bool;
 
+    /// The statement with which a session of a sweep begins. It then reads nothing stale, and lets those races pass that
+    /// production does.
+    fn sweep_setup(&self) -> &'static str;
+
+    /// True if named locks and locking reads hold on all nodes. Those of production hold on one.
+    fn shares_locks(&self) -> bool;
+
     /// The port at which a proxy asks whether a node's server takes clients. `None`: the node's own HTTP port.
     fn health_port(&self, block: Block, slot: Slot) -> Option<u16>;
 }

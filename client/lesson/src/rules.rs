@@ -98,13 +98,15 @@ pub fn words(command: &str) -> Result<Vec<String>, String> {
         [backup, rest @ ..] if backup == "backup" => rest
             .iter()
             .all(|word| !word.starts_with('-') || ["--replace", "--dry-run"].contains(&word.as_str())),
+        // Without options, it runs the buyer of the site's shop.
+        [sweep] if sweep == "sweep" => true,
         [verb, ..] => VERBS.contains(&verb.as_str()),
         [] => false,
     };
     if !allowed {
         let (verbs, chaos) = (VERBS.join(", "), CHAOS_VERBS.join(", "));
         return Err(format!(
-            "a lab can't run `{command}`; a command begins with one of {verbs}, site, backup, or chaos and one of {chaos}"
+            "a lab can't run `{command}`; a command begins with one of {verbs}, site, backup, sweep alone, or chaos and one of {chaos}"
         ));
     }
     for (at, word) in words.iter().enumerate() {

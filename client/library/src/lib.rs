@@ -22,6 +22,7 @@ mod link;
 pub mod resp;
 mod script;
 mod shell;
+mod test_cluster;
 
 pub use admin::{Admin, DiskRule, LinkRule};
 pub use client::{Client, Policy, Session};
@@ -29,3 +30,4 @@ pub use error::{Error, Outcome};
 pub use link::{Done, channel};
 pub use script::{Isolation, Rows, Script, Value};
 pub use shell::{Answer, Shell, Warning};
+pub use test_cluster::TestCluster;

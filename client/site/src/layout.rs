@@ -11,6 +11,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::home::Place;
 use plait_control::ports::Block;
 use plait_control::slot::Slot;
+use plait_proto::doors::{self, Door};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -128,11 +129,25 @@ impl Layout {
             .then(|| ([127, high, low, slot.get()], USUAL_SQL_PORT).into())
     }
 
+    /// The file that exists while a sweep has pointed the application at the front doors.
+    pub(crate) fn doors_file(&self) -> PathBuf {
+        self.place.site().join("at-doors")
+    }
+
     /// The SQL port of 127.0.0.1 to which the application on a node writes.
     pub fn writer(&self, slot: Slot) -> u16 {
         match self.site.routing() {
-            Routing::Local => self.block.sql(slot),
-            Routing::Pro => self.block.door(),
+            Routing::Local if !self.doors_file().exists() => self.block.sql(slot),
+            _ => self.block.door(),
+        }
+    }
+
+    /// The port of 127.0.0.1 at which the application on a node has this door of the cache.
+    pub(crate) fn cache(&self, door: &Door, slot: Slot) -> u16 {
+        if self.doors_file().exists() {
+            self.block.front(&doors::CACHE_FRONT)
+        } else {
+            self.block.port(door, slot)
         }
     }
 
@@ -144,8 +159,8 @@ impl Layout {
     /// The SQL address for the readers on a node or a web node.
     pub fn reader(&self, machine: Machine) -> SocketAddr {
         match self.readers().next() {
-            Some(_) => self.at(machine.gateway(), port::READERS),
-            None => plait_control::ports::local(self.writer(machine.node())),
+            Some(_) if !self.doors_file().exists() => self.at(machine.gateway(), port::READERS),
+            _ => plait_control::ports::local(self.writer(machine.node())),
         }
     }
 

@@ -8,6 +8,7 @@ pub mod cloud;
 mod code;
 pub mod cron;
 pub mod description;
+pub mod doors;
 pub mod drill;
 pub mod ini;
 pub mod layout;

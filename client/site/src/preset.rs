@@ -12,7 +12,7 @@ macro_rules! embedded {
 pub fn files(kind: Kind) -> &'static [(&'static str, &'static str)] {
     match kind {
         Kind::Shop => embedded!("shop":
-            "app/etc/shop.json", "bin/cron.php", "bin/install.php", "pub/index.php", "pub/static/shop.css",
+            "app/etc/shop.json", "bin/buy.php", "bin/cron.php", "bin/install.php", "pub/index.php", "pub/static/shop.css",
             "src/bootstrap.php", "src/BackOffice.php", "src/Catalogue.php", "src/Cdn.php", "src/Checkout.php",
             "src/Database.php", "src/Html.php", "src/Http.php", "src/Installer.php", "src/Orders.php", "src/Queue.php",
             "src/Request.php", "src/Response.php", "src/Search.php", "src/Session.php", "src/Storefront.php"),

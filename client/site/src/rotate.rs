@@ -2,6 +2,7 @@
 //! units and its requests have ended, and it comes back with its new number of PHP workers.
 
 use crate::description::Site;
+use crate::doors::running;
 use crate::layout::Layout;
 use crate::level::Planner;
 use crate::scale::Rebalance;
@@ -50,11 +51,6 @@ async fn resize(ctx: &Context, slot: Slot, workers: u32) -> Res<()> {
         }
     }
     unit::follow(ctx, &programs).await
-}
-
-/// The site, if it runs.
-fn running(ctx: &Context) -> Res<Option<Layout>> {
-    (!plan::read(&ctx.place).is_empty()).then(|| Layout::load(ctx)).transpose()
 }
 
 /// Takes the next node out, when its requests and those of its web nodes have ended.

@@ -28,7 +28,7 @@ fn relationships(layout: &Layout, machine: Machine) -> Value {
             "username": login.user, "password": login.password, "path": login.database, "query": { "is_master": true },
         }],
         "redis": [{
-            "host": "127.0.0.1", "port": layout.block.port(&doors::CACHE, slot), "scheme": "redis", "rel": "redis",
+            "host": "127.0.0.1", "port": layout.cache(&doors::CACHE, slot), "scheme": "redis", "rel": "redis",
             "service": "redis", "password": layout.cache_password,
         }],
     });
@@ -59,7 +59,7 @@ pub fn of(layout: &Layout, slot: Slot) -> BTreeMap<String, String> {
 /// The variables of the application on a node or a web node.
 pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
     let (site, login, slot, gateway) = (&layout.site, &layout.login, machine.node(), machine.gateway());
-    let (sql, cache) = (layout.writer(slot), layout.block.port(&doors::CACHE, slot));
+    let (sql, cache) = (layout.writer(slot), layout.cache(&doors::CACHE, slot));
     let cache_password = layout.cache_password.as_deref().map(in_url);
     let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
     let auth = cache_password.map_or_else(String::new, |password| format!("&auth={password}"));
@@ -82,7 +82,7 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
         ("REDIS_URL", format!("redis://{cache_login}127.0.0.1:{cache}/0")),
         ("REDIS_HOST", "127.0.0.1".into()),
         ("REDIS_PORT", cache.to_string()),
-        ("REDIS_READ_PORT", layout.block.port(&doors::REPLICA, slot).to_string()),
+        ("REDIS_READ_PORT", layout.cache(&doors::REPLICA, slot).to_string()),
         ("REDIS_PASSWORD", layout.cache_password.clone().unwrap_or_default()),
         ("SESSION_SAVE_PATH", format!("tcp://127.0.0.1:{cache}?database=0{auth}")),
         (
@@ -133,7 +133,7 @@ fn of_project(layout: &Layout, cloud: &Cloud, machine: Machine) -> Vec<(String, 
         let mut one = usual[like][0].clone();
         (one["service"], one["type"]) = (json!(relationship.service), json!(relationship.kind));
         if relationship.endpoint == Endpoint::CacheReplica {
-            one["port"] = layout.block.port(&doors::REPLICA, machine.node()).into();
+            one["port"] = layout.cache(&doors::REPLICA, machine.node()).into();
         }
         if let Some(sql) = layout.usual_sql(machine.node()).filter(|_| like == "database") {
             (one["host"], one["port"]) = (json!(sql.ip()), json!(sql.port()));

@@ -102,7 +102,12 @@ pub fn recorded_faults(place: &Place) -> Vec<Incident> {
     if place.is_attached() {
         return crate::attached::outages::find(&read(place, 0));
     }
-    faults(&read_files(&[place.events().with_added_extension("1"), place.events()], 0))
+    faults(&of_supervisor(place))
+}
+
+/// The events of the supervisor alone, oldest first.
+pub fn of_supervisor(place: &Place) -> Vec<Event> {
+    read_files(&[place.events().with_added_extension("1"), place.events()], 0)
 }
 
 /// Describes the last event between `from_us` and `to_us` that can stop writes. Times are in microseconds

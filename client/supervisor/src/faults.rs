@@ -29,6 +29,13 @@ pub struct Fault {
     pub since: u64,
 }
 
+impl Fault {
+    /// True if it waits at a front door for one request. Such a fault has neither ways nor clocks.
+    pub fn is_aimed(&self) -> bool {
+        self.ways.is_empty() && self.clocks.is_empty()
+    }
+}
+
 /// Computes the rule for each of the six links.
 pub fn rules(faults: &[Fault]) -> BTreeMap<Way, LinkRule> {
     let mut rules = BTreeMap::new();

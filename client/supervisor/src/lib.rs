@@ -24,3 +24,5 @@ pub mod tail;
 pub mod task;
 
 pub use plait_words::{fail, slot, text};
+
+pub use plait_aim as aim;

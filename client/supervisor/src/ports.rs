@@ -17,6 +17,9 @@ use std::ops::RangeInclusive;
 
 pub const DEFAULT_BASE: u16 = 13300;
 pub const BLOCK: u16 = 100;
+/// Stands for any free block. It is taken from those below [`DEFAULT_BASE`], which no other cluster gets unasked.
+pub const ANY_BASE: u16 = 0;
+const LOWEST_ANY_BASE: u16 = 2000;
 /// Highest base port to try when searching for a free port block.
 const LAST_BASE: u16 = 16200;
 
@@ -120,6 +123,13 @@ impl Block {
             .map(|(door, slot, port)| (name(door, slot), port))
     }
 
+    /// Takes this block if it is free. The listener is on a port that no door has, and keeps other searches away until
+    /// the supervisor has bound its own.
+    pub fn reserve(self) -> Option<(Block, TcpListener)> {
+        let reservation = TcpListener::bind(local(self.0 + 1)).ok()?;
+        self.taken().is_none().then_some((self, reservation))
+    }
+
     /// True if all ports can be bound, including the console's.
     pub fn is_free(self) -> bool {
         self.taken().is_none() && TcpListener::bind(local(self.console())).is_ok()
@@ -172,9 +182,26 @@ fn ephemeral() -> RangeInclusive<u16> {
 /// The first of these blocks that is free, and shares no port with a cluster beside `place`, even one that is down.
 /// A block with ephemeral ports is the last resort.
 pub fn first_free(place: &Place, bases: impl Iterator<Item = u16>) -> Option<Block> {
+    in_order(bases, &used_beside(place), &ephemeral()).into_iter().find(|block| block.is_free())
+}
+
+/// Reserves a block for [`ANY_BASE`].
+pub fn reserve_any(place: &Place) -> Res<(Block, TcpListener)> {
+    let bases = (LOWEST_ANY_BASE..DEFAULT_BASE).step_by(BLOCK.into()).rev();
+    let is_whole = |(block, _): &(Block, TcpListener)| block.is_free();
+    let blocks = in_order(bases, &used_beside(place), &ephemeral());
+    blocks.into_iter().filter_map(Block::reserve).find(is_whole).ok_or_else(|| {
+        let why = format!(
+            "every block of {BLOCK} from {LOWEST_ANY_BASE} to {DEFAULT_BASE} has a port that is taken"
+        );
+        Fail::unfit("no block of ports is free", why).next("run fewer clusters at a time")
+    })
+}
+
+/// The first ports of the clusters in the directory of `place`.
+fn used_beside(place: &Place) -> Vec<u16> {
     let clusters = home::names(&place.home).into_iter().map(|name| Place { name, ..place.clone() });
-    let used: Vec<u16> = clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect();
-    in_order(bases, &used, &ephemeral()).into_iter().find(|block| block.is_free())
+    clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect()
 }
 
 fn in_order(bases: impl Iterator<Item = u16>, used: &[u16], ephemeral: &RangeInclusive<u16>) -> Vec<Block> {

@@ -162,7 +162,7 @@ impl Process {
 }
 
 /// Lets a command start in a Unix session of its own, which no signal of the terminal reaches.
-pub(crate) fn in_new_session(command: &mut std::process::Command) {
+pub fn in_new_session(command: &mut std::process::Command) {
     // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
     #[allow(unsafe_code, reason = "std has no stable way to start a process in a new session")]
     unsafe {
@@ -187,6 +187,28 @@ pub fn with_arguments(program: &str, flag: &str, path: &Path) -> Vec<Process> {
             && words.windows(2).any(|pair| pair == [flag.as_bytes(), path.as_os_str().as_bytes()])
     };
     pids.filter(runs).filter_map(Process::now).filter(Process::alive).collect()
+}
+
+/// Finds the other processes that were started with this variable, given as `NAME=VALUE`.
+fn with_variable(variable: &[u8]) -> Vec<Process> {
+    let pids = std::fs::read_dir("/proc").into_iter().flatten().flatten();
+    let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
+    let has_it = |pid: &u32| {
+        let all = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
+        *pid != std::process::id() && all.split(|byte| *byte == 0).any(|one| one == variable)
+    };
+    pids.filter(has_it).filter_map(Process::now).collect()
+}
+
+/// Kills the other processes that were started with this variable, also those that they start meanwhile.
+pub fn kill_marked(name: &str, value: &Path) {
+    let variable = [name.as_bytes(), b"=", value.as_os_str().as_bytes()].concat();
+    while let left @ [_, ..] = &with_variable(&variable)[..] {
+        left.iter().for_each(|process| _ = process.signal(Signal::KILL));
+        if !left.iter().all(|process| process.wait(Duration::from_secs(5))) {
+            return;
+        }
+    }
 }
 
 fn ticks(n: u64) -> Duration {

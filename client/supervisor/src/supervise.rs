@@ -10,6 +10,7 @@
 //! can outlive the supervisor: their pids and start times are on disk, and the next `plait` command starts
 //! another supervisor, which takes them over. A process exits if its directory is deleted.
 
+mod aims;
 mod child;
 mod door;
 mod end;
@@ -84,6 +85,7 @@ struct Supervisor {
     changed: Rc<watch::Sender<u64>>,
     /// Like `changed`, but also for changes that only clients want to see.
     shown: Rc<watch::Sender<()>>,
+    aims: Rc<aims::Aims>,
 }
 
 fn now() -> u64 {
@@ -327,6 +329,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
         state: Rc::new(RefCell::new(state)),
         changed: Rc::new(watch::channel(0).0),
         shown: Rc::default(),
+        aims: Rc::default(),
     };
     if birth == Birth::Successor {
         supervisor.adopt(talk::Pids::read(&place));

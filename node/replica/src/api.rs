@@ -510,6 +510,8 @@ pub struct Status {
 /// Status of the shared files on one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FilesStatus {
+    /// Hash of all changes that the tree has applied, with the hashes of their contents.
+    pub chain: u64,
     /// `files` is the number of inodes, and `bytes` is the total size of all chunks.
     pub files: u64,
     pub bytes: u64,
@@ -548,6 +550,8 @@ pub struct CacheStatus {
     pub primary: bool,
     /// Index of the last log entry that the cache has applied.
     pub applied: u64,
+    /// Hash of all changes of keys that the log has ordered up to there, with their values.
+    pub chain: u64,
     pub keys: u64,
     /// Approximate memory use of the keys and their values, in bytes.
     pub bytes: u64,

@@ -14,6 +14,7 @@ use crate::event::Event;
 use crate::node::Replica;
 use crate::transfer::Message;
 use plait_base::Outlined;
+use plait_base::room::Checkpointed;
 use plait_base::{Index, Mono, Now, ProposalId, Room, Slot, Term};
 use plait_cache::{Cache, Door, End, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
@@ -296,6 +297,7 @@ impl Replica {
         CacheStatus {
             primary: self.is_cache_primary(now) && !is_stalled,
             applied: self.consensus.applied_in(Room::Cache).0,
+            chain: self.rooms.cache.state.chain(),
             keys: summary.keys,
             bytes: summary.bytes,
             ..clients.status

@@ -6,11 +6,13 @@
 //! Source: the protocol specification, <https://redis.io/docs/latest/develop/reference/protocol-spec/>.
 
 mod answer;
+mod extent;
 mod reply;
 #[cfg(test)]
 mod tests;
 
 pub use answer::Answer;
+pub use extent::Extent;
 pub use reply::{Reply, double, general};
 
 /// Maximum size of an inline command, or of a line that announces a length, in bytes.

@@ -23,6 +23,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
             "clock",
             "full-disk",
             "slow-disk",
+            "aim",
             "heal",
             "wipe",
         ],
@@ -30,7 +31,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ("Use the data and host a site", &["cache", "files", "env", "site", "project", "environment", "deploy"]),
     ("Look inside", &["ls", "events", "logs", "wait", "jobs", "config", "doctor", "debug"]),
     ("Operate", &["backup", "rotate", "failover", "bootstrap", "hosts", "attach"]),
-    ("Test and measure", &["drill", "load", "probe", "compare", "risks", "chaos", "bench"]),
+    ("Test and measure", &["sweep", "run", "drill", "load", "probe", "compare", "risks", "chaos", "bench"]),
     ("About this program", &["help", "version", "completion"]),
 ];
 

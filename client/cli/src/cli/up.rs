@@ -1,4 +1,4 @@
-//! The options of `plait up`. `--nodes`, `--real` and its files are among the settings.
+//! The options of `plait up`. `--nodes`, `--owner`, `--real` and its files are among the settings.
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
@@ -12,7 +12,7 @@ pub struct UpArgs {
 
 #[derive(Args)]
 struct Typed {
-    /// First of the cluster's 100 ports; the cluster keeps them
+    /// First of the cluster's 100 ports, or 0 for any free ones; the cluster keeps them
     #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
     port_base: Option<u16>,
     /// Factor for all ticks and leases, for a busy machine
@@ -24,6 +24,9 @@ struct Typed {
     /// Number of nodes of a new cluster: 3, or 1 [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<u8>,
+    /// End the cluster when this process ends; a cluster that is made now is removed then
+    #[arg(long, value_name = "PID")]
+    owner: Option<u32>,
     #[command(flatten)]
     real: RealArgs,
 }
@@ -58,8 +61,10 @@ impl RealArgs {
 
 impl FromArgMatches for UpArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<UpArgs, clap::Error> {
-        let Typed { port_base, timing_scale, mut set, nodes, real } = Typed::from_arg_matches(matches)?;
+        let Typed { port_base, timing_scale, mut set, nodes, owner, real } =
+            Typed::from_arg_matches(matches)?;
         set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
+        set.extend(owner.map(|pid| format!("owner={pid}")));
         set.extend(real.settings());
         Ok(UpArgs { port_base, timing_scale, set })
     }

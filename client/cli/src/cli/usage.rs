@@ -9,7 +9,7 @@ use std::ffi::OsString;
 /// Commands, options and values that stop something, or remove or replace data. People follow a suggestion without
 /// reading its help, so these are never suggested.
 const HARMFUL: &str = "kill stop pause power-off cut slow drop throttle clock wipe down bootstrap drill rotate deploy \
-    full-disk slow-disk failover promote sync restore prune reset solve cancel rm mv put \
+    full-disk slow-disk aim sweep failover promote sync restore prune reset solve cancel rm mv put \
     --wipe --refill --replace --i-accept-data-loss";
 
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.

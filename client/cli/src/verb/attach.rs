@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 /// The commands that need only the nodes' doors and events, or no cluster at all.
 const PERMITTED: &str = "attach backup cache chaos completion console down events explain failover files hosts jobs lab play \
-                         load ls manual-pages project risks sql status supervise undo-operation version wait";
+                         load ls manual-pages project risks run sql status supervise undo-operation version wait";
 
 #[derive(Debug, clap::Args)]
 pub struct AttachArgs {

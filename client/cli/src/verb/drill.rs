@@ -32,5 +32,7 @@ pub(crate) async fn run_with(ctx: &Ctx, DrillArgs { what, command, orders }: Dri
         vec![was, wait, one.connections_lost.to_string(), one.without_answer.to_string()]
     });
     let head = ["the node was", "orders waited", "connections lost", "orders without an answer"];
-    Ok(trial::show(&ctx.say, "drill", &ended, Own::table(&head, rows)))
+    let mut shown = Own::table(&head, rows);
+    shown.figures.push(trial::by_chance(ctx));
+    Ok(trial::show(&ctx.say, "drill", &ended, shown))
 }

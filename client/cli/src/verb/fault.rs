@@ -29,7 +29,7 @@ pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
     Ok(())
 }
 
-fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
+pub(super) fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
     let pending = done.pending.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     ctx.say.result(
         verb,

@@ -292,6 +292,7 @@ mod tests {
         let accounts = accounts.try_into().expect("three");
         let cluster = Cluster::new(13300).expect("a cluster");
         let states = States {
+            is_swept: false,
             services: Services::of(&cluster),
             cluster,
             view,

@@ -1,8 +1,9 @@
 //! Shows the end of a trial: its own table, its verdict, and the figures that every trial has.
 
+use crate::cli::Ctx;
 use crate::say::{self, Say, count};
 use plait_control::fail::Code;
-use plait_trial::Ended;
+use plait_trial::{Ended, Verdict};
 use std::process::ExitCode;
 
 /// What a preset shows beside the common parts.
@@ -31,22 +32,39 @@ pub fn show(say: &Say, verb: &str, ended: &Ended, own: Own) -> ExitCode {
     ended.verdict.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8))
 }
 
+/// The line that tells what a drill can't show.
+pub(crate) fn by_chance(ctx: &Ctx) -> (&'static str, String) {
+    (
+        "not shown",
+        format!(
+            "these faults came at chance moments; to fail each request in turn: {}",
+            ctx.command("sweep")
+        ),
+    )
+}
+
 /// A pause with its cause.
 pub fn pause(span: std::time::Duration, cause: Option<&String>) -> String {
     say::span(span) + &cause.map_or(String::new(), |cause| format!(", when {cause}"))
 }
 
-pub fn text(say: &Say, ended: &Ended, own: Own) -> String {
-    let Ended { verdict, tally, .. } = ended;
-    let mut text =
-        if own.table.is_empty() { String::new() } else { say::table(&[vec![own.head], own.table].concat()) };
-    text += &match verdict.code() {
+/// The verdict with its first reason, and a line for each further one.
+pub(crate) fn verdict(say: &Say, verdict: &Verdict) -> String {
+    let mut text = match verdict.code() {
         None => say.good(&format!("{} Valid: {}.", say.tick(), verdict.sentence())),
         Some(Code::Invalid) => say.bad(&format!("{} Invalid: {}.", say.cross(), verdict.sentence())),
         Some(_) => say.warn(&format!("! Unknown: {}.", verdict.sentence())),
     };
     let violations = verdict.violations.iter().map(|why| format!("\n  {} {why}", say.cross()));
     text.extend(violations.chain(verdict.doubts.iter().map(|why| format!("\n  ! {why}"))).skip(1));
+    text
+}
+
+pub fn text(say: &Say, ended: &Ended, own: Own) -> String {
+    let tally = &ended.tally;
+    let mut text =
+        if own.table.is_empty() { String::new() } else { say::table(&[vec![own.head], own.table].concat()) };
+    text += &verdict(say, &ended.verdict);
     let mut row = |name: &str, value: String| text += &format!("\n  {name:<15}{value}");
     let rate = tally.yes as f64 / ended.span.as_secs_f64().max(1e-9);
     row("confirmed", format!("{} ({rate:.0} a second)", count(tally.yes)));

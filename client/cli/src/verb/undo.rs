@@ -9,14 +9,18 @@ use plait_control::operation::journal::Entry;
 use plait_control::operation::{self, Stored, Title, guard};
 use plait_control::ops::mend::Mend;
 use plait_project::deploy::GoBack;
+use plait_site::doors::LeaveDoors;
 use plait_site::drill::LetPay;
 use plait_site::scale::Rebalance;
+use plait_sweep::EndCommands;
 use plait_trial::compare::Discard;
 
 pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
     match entry.name.as_str() {
         Mend::NAME => entry.undo_as::<Mend>(ctx).await,
         LetPay::NAME => entry.undo_as::<LetPay>(ctx).await,
+        LeaveDoors::NAME => entry.undo_as::<LeaveDoors>(ctx).await,
+        EndCommands::NAME => entry.undo_as::<EndCommands>(ctx).await,
         Rebalance::NAME => entry.undo_as::<Rebalance>(ctx).await,
         Clear::NAME => entry.undo_as::<Clear>(ctx).await,
         Replace::NAME => entry.undo_as::<Replace>(ctx).await,

@@ -70,7 +70,7 @@ impl Probe {
 
     /// Tries a write at a node, or through the front door (`None`), again and again until its patience is over.
     pub async fn send(ctx: &Context, states: &States, provider: &dyn Provider, node: Option<Slot>) -> Probe {
-        if let Some(why) = provider.withholds_probe(states) {
+        if let Some(why) = states.withholds_probe(provider) {
             return Probe::Withheld(why);
         }
 
@@ -125,7 +125,7 @@ impl Probes {
     /// Drops the confirmations that newer states contradict, for a watcher whose next probes are under way.
     pub fn outdate(&mut self, states: &States) {
         for (provider, probe) in states.services.all().into_iter().zip(&mut self.services) {
-            if let Some(why) = provider.withholds_probe(states) {
+            if let Some(why) = states.withholds_probe(provider) {
                 *probe = Probe::Withheld(why);
             } else if probe.failure().is_none() && !states.claim_writes(provider.service()) {
                 *probe = Probe::Failed("no answer yet".to_owned());

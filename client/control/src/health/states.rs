@@ -6,9 +6,10 @@ use crate::context::Context;
 use crate::fail::{Finding, Res};
 use crate::faults::{self, Way};
 use crate::home::Place;
+use crate::operation::journal;
 use crate::real::health::Report;
 use crate::real::{self, Service};
-use crate::service::Services;
+use crate::service::{Provider, Services};
 use crate::slot::Slot;
 use crate::supervise::talk::{self, NodeState, UnitView, View};
 use futures_util::future::join_all;
@@ -16,6 +17,8 @@ use std::time::Duration;
 
 /// Longest wait for a node's account.
 const ASK_MAX: Duration = Duration::from_millis(700);
+/// The title of a sweep, as a long operation.
+pub const SWEEP: &str = "sweep";
 
 #[derive(Clone)]
 pub struct States {
@@ -26,6 +29,8 @@ pub struct States {
     pub accounts: [Account; 3],
     /// One for each service that has servers of its own.
     pub reports: Vec<Report>,
+    /// True while a sweep runs.
+    pub is_swept: bool,
 }
 
 impl States {
@@ -47,6 +52,7 @@ impl States {
         let reports =
             join_all(services.all().map(|provider| provider.report(place, cluster.block(), &units)));
         let (accounts, reports) = tokio::join!(accounts, reports);
+
         Ok(States {
             reports: reports.into_iter().flatten().collect(),
             cluster,
@@ -54,11 +60,19 @@ impl States {
             view,
             units,
             accounts,
+            is_swept: journal::is_running(place, SWEEP),
         })
     }
 
     pub fn report(&self, service: Service) -> Option<&Report> {
         self.reports.iter().find(|report| report.service == service)
+    }
+
+    /// The reason why a probe of this service would alter the experiment now.
+    pub fn withholds_probe(&self, provider: &dyn Provider) -> Option<String> {
+        let of_sweep =
+            self.is_swept.then(|| "A sweep makes requests fail, so no write was tried.".to_owned());
+        of_sweep.or_else(|| provider.withholds_probe(self))
     }
 
     /// The nodes that have given their account.

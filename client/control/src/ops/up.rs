@@ -7,6 +7,7 @@
 //! Invariant: if the command exits before telling the supervisor to keep the cluster, all processes that it
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
+use super::owner::{self, Removal};
 use super::upgrade::Formats;
 use super::{config, console, copies, down, ready, real, unit};
 use crate::cluster::{self, Cluster, Login, Setting};
@@ -15,7 +16,7 @@ use crate::fail::{Code, Fail, Res};
 use crate::health::{Probe, States};
 use crate::home::{self, FileSystem, Place};
 use crate::keys;
-use crate::ports::{Block, DEFAULT_BASE};
+use crate::ports::{self, ANY_BASE, Block, DEFAULT_BASE};
 use crate::process::Process;
 use crate::process::tree::Table;
 use crate::real::choice::Choice;
@@ -23,6 +24,7 @@ use crate::slot::Slot;
 use crate::supervise::start;
 use crate::supervise::talk::{self, Ask, NodeState, View};
 use crate::text;
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -35,7 +37,7 @@ pub const FREE_BYTES_MIN: u64 = 256 << 20;
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
-    /// First port of the cluster's block. `None`: the block that it has, or the next free one.
+    /// First port of the cluster's block. `None`: the block that it has, or the next free one. 0: any free one.
     pub port_base: Option<u16>,
     pub timing_scale: Option<u32>,
     /// Settings for this start, as `KEY=VALUE`.
@@ -199,6 +201,9 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
 
     let mut flags = args.set.clone();
     let choice = Choice::take(&mut flags)?;
+    if let Some(process) = owner::take_flag(&mut flags)? {
+        owner::appoint(place, process, if place.exists() { Removal::Nothing } else { Removal::Cluster })?;
+    }
     flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
@@ -234,7 +239,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         return Err(copies::mend_refusal(ctx, fail).await);
     }
     cluster.keep_users(&settings);
-    choose_block(ctx, args, &mut cluster, fresh)?;
+    let mut _reservation = choose_block(ctx, args, &mut cluster, fresh)?;
     keys::make(place)?;
     choice.keep_files(place)?;
     loop {
@@ -261,11 +266,11 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
             Err(fail)
                 if fail.code == Code::Unfit
                     && fresh
-                    && args.port_base.is_none()
+                    && args.port_base.is_none_or(|base| base == ANY_BASE)
                     && cluster.block().taken().is_some() =>
             {
                 drop(step);
-                choose_block(ctx, args, &mut cluster, fresh)?;
+                _reservation = choose_block(ctx, args, &mut cluster, fresh)?;
             }
             Err(fail) => return Err(fail),
         }
@@ -342,7 +347,7 @@ async fn resume(
 ) -> Res<Up> {
     let place = &ctx.place;
     if let Some(base) = args.port_base
-        && base != view.port_base
+        && ![ANY_BASE, view.port_base].contains(&base)
     {
         return Err(Fail::state(
             format!("'{}' is up at port base {}", place.name, view.port_base),
@@ -356,9 +361,11 @@ async fn resume(
     let list = |changes: &mut dyn Iterator<Item = &config::Change>| {
         changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
-    let asked =
-        args.set.iter().any(|flag| !["nodes=", "real=", "real."].iter().any(|key| flag.starts_with(key)))
-            || args.timing_scale.is_some();
+    let asked = args
+        .set
+        .iter()
+        .any(|flag| !["nodes=", "owner=", "real=", "real."].iter().any(|key| flag.starts_with(key)))
+        || args.timing_scale.is_some();
     // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
     if !asked && !edited.is_empty() && !super::rotate::is_unfinished(place) {
@@ -440,10 +447,19 @@ fn check_directory(place: &Place) -> Res<Option<String>> {
 }
 
 /// Chooses the port block. This is either the cluster's existing block or a block given on the command line.
-/// A new cluster gets the next free block by default.
-fn choose_block(ctx: &Context, args: &Options, cluster: &mut Cluster, fresh: bool) -> Res<()> {
-    let place = &ctx.place;
-    if let Some(base) = args.port_base {
+/// A new cluster gets the next free block by default. No other `plait up` takes a block that was searched for while
+/// the result is kept.
+fn choose_block(
+    ctx: &Context,
+    args: &Options,
+    cluster: &mut Cluster,
+    fresh: bool,
+) -> Res<Option<TcpListener>> {
+    let (place, mut reservation) = (&ctx.place, None);
+    if args.port_base == Some(ANY_BASE) {
+        let (block, reserved) = ports::reserve_any(place)?;
+        (cluster.base, reservation) = (block.base(), Some(reserved));
+    } else if let Some(base) = args.port_base {
         let block = Block::new(base)?;
         if let Some((name, port)) = block.taken() {
             return Err(refusal(ctx, block, &name, port));
@@ -467,14 +483,15 @@ fn choose_block(ctx: &Context, args: &Options, cluster: &mut Cluster, fresh: boo
             .map(|other| other.base)
             .collect();
         let first = Block::new(DEFAULT_BASE)?;
-        let free = |block: &Block| !others.contains(&block.base()) && block.taken().is_none();
-        let block = std::iter::once(first).chain(first.after()).find(free).ok_or_else(|| {
+        let mut unused =
+            std::iter::once(first).chain(first.after()).filter(|block| !others.contains(&block.base()));
+        let (block, reserved) = unused.find_map(Block::reserve).ok_or_else(|| {
             Fail::unfit("no block of ports is free", "every block of 100 from 13300 has a port that is taken")
                 .next("choose one yourself: --port-base N")
         })?;
         if block != first {
             let why = match first.taken() {
-                Some((_, port)) => match crate::ports::holder(port) {
+                Some((_, port)) => match ports::holder(port) {
                     Some(pid) => {
                         format!("port {port} is held by pid {pid} ({})", crate::process::name_of(pid))
                     }
@@ -487,11 +504,11 @@ fn choose_block(ctx: &Context, args: &Options, cluster: &mut Cluster, fresh: boo
                 block.base()
             ));
         }
-        cluster.base = block.base();
+        (cluster.base, reservation) = (block.base(), Some(reserved));
     } else if let Some((name, port)) = cluster.block().taken() {
         return Err(refusal(ctx, cluster.block(), &name, port));
     }
-    cluster.save(place)
+    cluster.save(place).map(|()| reservation)
 }
 
 /// Explains that a port of the block is taken. If the port belongs to another cluster in this data directory,
@@ -501,7 +518,7 @@ fn refusal(ctx: &Context, block: Block, name: &str, port: u16) -> Fail {
     for other in home::names(&ctx.place.home).iter().filter(|other| **other != ctx.place.name) {
         let Ok(place) = Place::new(ctx.place.home.clone(), other) else { continue };
         let pids = talk::Pids::read(&place);
-        let holder = crate::ports::holder(port);
+        let holder = ports::holder(port);
         if pids.supervisor.iter().chain(pids.nodes.values()).any(|p| Some(p.pid) == holder && p.alive()) {
             fail.why = format!("the cluster '{other}' uses it; {name} needs it");
             fail.next[0] = format!("stop that cluster: plait down --name {other}");

@@ -303,6 +303,14 @@ impl Sql for Galera {
         false
     }
 
+    fn sweep_setup(&self) -> &'static str {
+        "SET SESSION wsrep_sync_wait = 7"
+    }
+
+    fn shares_locks(&self) -> bool {
+        false
+    }
+
     fn health_port(&self, block: Block, slot: Slot) -> Option<u16> {
         Some(block.health(Service::Sql, slot))
     }

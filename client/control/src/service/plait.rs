@@ -108,6 +108,24 @@ fn compare_figure<T: PartialEq>(
     Comparison::Open(own.iter().map(shown).collect::<Vec<_>>().join(", "))
 }
 
+/// Compares the amount of `things` that the nodes have, and then the hash chains of all that was written to them.
+fn compare_writes<T: PartialEq>(
+    states: &States,
+    amount: impl Fn(&NodeStatus) -> (T, String),
+    chain: fn(&NodeStatus) -> &String,
+    things: &str,
+) -> Comparison {
+    let has_chains = statuses(&states.accounts).all(|it| !chain(it).is_empty());
+    let head = |it: &NodeStatus| (chain(it).clone(), format!("has {things} with the hash {}", chain(it)));
+
+    match compare_figure(states, amount, &format!("only the numbers of {things}, because a node is older")) {
+        Comparison::Equal(_) if has_chains => {
+            compare_figure(states, head, &format!("the hash chains of all {things} written"))
+        }
+        amounts => amounts,
+    }
+}
+
 /// The finding of two nodes that have different hash chains at the same seqno.
 fn broken_chain(ctx: &Context, states: &States) -> Option<Finding> {
     let odd_at = |seqno: u64| {
@@ -184,6 +202,14 @@ impl Sql for Store {
     }
 
     fn is_strict(&self) -> bool {
+        true
+    }
+
+    fn sweep_setup(&self) -> &'static str {
+        "SET SESSION wsrep_sync_wait = 7, innodb_snapshot_isolation = OFF"
+    }
+
+    fn shares_locks(&self) -> bool {
         true
     }
 
@@ -278,11 +304,12 @@ impl Provider for Keys {
     }
 
     async fn compare(&self, _: &Context, states: &States) -> Res<Comparison> {
+        if let Some(why) = states.behind() {
+            return Ok(Comparison::Open(why));
+        }
+
         let keys = |it: &NodeStatus| (it.cache_keys, format!("has {}", text::counted(it.cache_keys, "key")));
-        Ok(match states.behind() {
-            Some(why) => Comparison::Open(why),
-            None => compare_figure(states, keys, "the cache's positions and numbers of keys"),
-        })
+        Ok(compare_writes(states, keys, |it| &it.cache_chain, "keys"))
     }
 }
 
@@ -354,7 +381,7 @@ impl Provider for Tree {
         let size = |it: &NodeStatus| {
             ((it.files, it.files_bytes), format!("has {} inodes with {} bytes", it.files, it.files_bytes))
         };
-        Ok(compare_figure(states, size, "the files' numbers and sizes, with each content present"))
+        Ok(compare_writes(states, size, |it| &it.files_chain, "files"))
     }
 }
 

@@ -168,6 +168,12 @@ pub fn is_busy(place: &Place) -> bool {
     Journal::of(place).is_ok_and(|journal| journal.running.is_some_and(|running| running.process.alive()))
 }
 
+/// True if the command of an operation with this title runs.
+pub fn is_running(place: &Place, title: &str) -> bool {
+    let running = Journal::of(place).ok().and_then(|journal| journal.running);
+    running.is_some_and(|running| running.title == title && running.process.alive())
+}
+
 /// A failure as a finding of `plait status`.
 pub fn finding_of(about: &'static str, fail: Fail) -> Finding {
     let found = format!("{}: {}.", fail.what, fail.why.lines().next().unwrap_or_default());

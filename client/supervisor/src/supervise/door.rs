@@ -6,8 +6,10 @@
 //! connections are closed when another node serves, and this one is no longer the primary or has been out for a while.
 //! At a planned handover, the cache's connections move to the next primary ([`plait_proto::relay`]).
 //! The table in `plait_proto::doors` has a row for each such door.
+//! A door only passes bytes, unless a fault is aimed or a sweep runs. Then a tap of `plait-aim` carries its connections.
 
 mod routes;
+mod tapping;
 
 use super::talk::{DoorView, NodeState};
 use super::{Supervisor, log};
@@ -16,11 +18,12 @@ use crate::http;
 use crate::ports::{Block, local};
 use crate::slot::Slot;
 use crate::task::spawn_local;
+use plait_aim::sql::Begun;
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use routes::Routes;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -45,6 +48,8 @@ const CATCHING_UP_GRACE: Duration = Duration::from_secs(10);
 /// timeouts of a check instead.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const WAITED_CHECKS: u32 = 5;
+/// So many of a client's first bytes are kept. They have the capabilities of its login.
+const LOGIN_BYTES: usize = 8;
 
 /// A door that forwards its connections to a node.
 #[derive(Clone, Copy)]
@@ -209,9 +214,14 @@ impl Open {
         let patience = WAIT_MAX.max(READY_MAX * WAITED_CHECKS * self.scale.get());
         let mut deadline = Instant::now() + patience;
         let mut relay = Relay::new(Vec::new(), plait_wire::resp::only_sets_up, self.scale.get());
-        while let Some((slot, ended)) = self.choose(deadline).await {
+        let mut closings = self.supervisor.aims.closings(self.service());
+        while let Some((slot, ended)) = self.choose(deadline).await.map(|main| self.beside_race(main)) {
             self.update(|routes| routes.connections[slot.at()] += 1);
-            let carried = self.forward(&mut client, &mut relay, (slot, ended), deadline).await;
+            let carried = tokio::select! {
+                biased;
+                _ = closings.changed() => Ok(Carried::Left),
+                carried = self.forward(&mut client, &mut relay, (slot, ended), deadline) => carried,
+            };
             self.update(|routes| routes.connections[slot.at()] -= 1);
             match carried {
                 Ok(Carried::Left) => return,
@@ -266,45 +276,96 @@ impl Open {
         let _ = node.set_nodelay(true);
         let mut counts = self.ended.subscribe();
         let is_ended = async { drop(counts.wait_for(|counts| counts[slot.at()] != ended).await) };
-        if std::ptr::eq(to, &doors::CACHE) {
+        if std::ptr::eq(to, &doors::CACHE) && !self.is_tapped() {
             return relay.carry(client, node, is_ended, deadline).await;
         }
         // In SQL the node speaks first. Until then the client can go to another one.
         let (mut routes, mut first) = (self.routes.subscribe(), [0]);
         tokio::select! {
             biased;
-            () = std::future::ready(()), if is_redis => {}
+            () = std::future::ready(()), if self.service() == plait_aim::Service::Cache => {}
             greeted = timeout_at(deadline, node.peek(&mut first)) => if !matches!(greeted, Ok(Ok(1..))) {
                 return Ok(Carried::Refused);
             },
-            _ = routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)) => return Ok(Carried::Refused),
-        }
-        let ((mut from_client, mut to_client), (mut from_node, mut to_node)) = (client.split(), node.split());
-        let has_left = Cell::new(false);
-        let up = async {
-            copy(&mut from_client, &mut to_node).await?;
-            has_left.set(true);
-            to_node.shutdown().await
-        };
-        let down = async {
-            copy(&mut from_node, &mut to_client).await?;
-            if !has_left.get() {
-                self.update(|routes| routes.suspect(slot));
+            _ = routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)), if !self.is_for_second_run() => {
+                return Ok(Carried::Refused);
             }
-            to_client.shutdown().await
+        }
+        let carry = async {
+            let mut begun = None;
+            if !self.is_tapped() {
+                let Some(wanted) = self.pass_bytes(client, &mut node, slot).await? else {
+                    return Ok(Carried::Left);
+                };
+                begun = Some(wanted);
+            }
+            Box::pin(self.tap(client, node, slot, begun)).await
         };
         tokio::select! {
             biased;
-            copied = async { tokio::try_join!(up, down) } => copied.map(|_| Carried::Left),
+            carried = carry => carried,
             () = is_ended => Ok(Carried::Closed),
+        }
+    }
+
+    /// Copies bytes until both sides have closed, or until a tap is wanted and can take over.
+    async fn pass_bytes(
+        &self,
+        client: &mut TcpStream,
+        node: &mut TcpStream,
+        slot: Slot,
+    ) -> std::io::Result<Option<Begun>> {
+        let ((mut from_client, mut to_client), (mut from_node, mut to_node)) = (client.split(), node.split());
+        let (has_left, node_spoke_last, login) =
+            (Cell::new(false), Cell::new(false), RefCell::new(Vec::new()));
+        let between_commands = |bytes: &[u8]| {
+            let mut login = login.borrow_mut();
+            let missing = LOGIN_BYTES - login.len();
+            login.extend(bytes.iter().take(missing));
+            let is_wanted = node_spoke_last.replace(false)
+                && self.service() == plait_aim::Service::Sql
+                && self.is_tapped();
+            if is_wanted { Begun::of(&login, bytes) } else { None }
+        };
+
+        // Each direction ends the other one with an error: `Ok` is the command for a tap, and `Err` a real error.
+        let up = async {
+            if let Some(begun) = copy(&mut from_client, &mut to_node, between_commands).await.map_err(Err)? {
+                return Err(Ok(begun));
+            }
+            has_left.set(true);
+            to_node.shutdown().await.map_err(Err)
+        };
+        let down = async {
+            let note = |_: &[u8]| {
+                node_spoke_last.set(true);
+                None
+            };
+            copy(&mut from_node, &mut to_client, note).await.map_err(Err)?;
+            if !has_left.get() {
+                self.update(|routes| routes.suspect(slot));
+            }
+            to_client.shutdown().await.map_err(Err)
+        };
+        tokio::select! {
+            biased;
+            copied = async { tokio::try_join!(up, down) } => copied.map_or_else(|ending| ending.map(Some), |_| Ok(None)),
+            () = self.hidden_from_aim(&login) => Ok(None),
         }
     }
 }
 
-/// Copies bytes until the sender has closed its side.
-async fn copy(from: &mut ReadHalf<'_>, to: &mut WriteHalf<'_>) -> std::io::Result<()> {
+/// Copies bytes until the sender has closed its side, or until `intercept` takes some that have come.
+async fn copy(
+    from: &mut ReadHalf<'_>,
+    to: &mut WriteHalf<'_>,
+    mut intercept: impl FnMut(&[u8]) -> Option<Begun>,
+) -> std::io::Result<Option<Begun>> {
     let mut buffer = Vec::with_capacity(buffer_bytes(0));
     while from.read_buf(&mut buffer).await? > 0 {
+        if let Some(begun) = intercept(&buffer) {
+            return Ok(Some(begun));
+        }
         to.write_all(&buffer).await?;
         let wanted = buffer_bytes(buffer.len());
         buffer.clear();
@@ -312,5 +373,5 @@ async fn copy(from: &mut ReadHalf<'_>, to: &mut WriteHalf<'_>) -> std::io::Resul
             buffer = Vec::with_capacity(wanted);
         }
     }
-    Ok(())
+    Ok(None)
 }

@@ -116,6 +116,8 @@ impl Supervisor {
             let mut state = self.write();
             state.faults_made = highest(&view);
             state.faults = view.faults.clone();
+            // An aimed fault has ended with the doors of that supervisor.
+            state.faults.retain(|fault| !fault.is_aimed());
         }
         for slot in Slot::ALL {
             let seen = view.node(slot).clone();

@@ -50,8 +50,11 @@ async fn serve(supervisor: Supervisor, stream: UnixStream, end: mpsc::Sender<&'s
         return;
     }
     let asked: Result<Ask, _> = serde_json::from_str(&line);
-    if matches!(asked, Ok(Ask::Watch)) {
-        return watch(&supervisor, reader.into_inner().into_inner(), write).await;
+    let read = reader.into_inner().into_inner();
+    match asked {
+        Ok(Ask::Watch) => return watch(&supervisor, read, write).await,
+        Ok(Ask::Sweep { setup }) => return supervisor.serve_sweep(setup, read, write).await,
+        _ => {}
     }
     let down = matches!(asked, Ok(Ask::Down));
     let answer = match asked {
@@ -102,7 +105,7 @@ impl Supervisor {
         Some((self.write().turns.entry(name).or_default().clone(), waits))
     }
 
-    async fn answer(&self, ask: Ask) -> Res<Answer> {
+    pub(super) async fn answer(&self, ask: Ask) -> Res<Answer> {
         let is_attached = self.read().place.is_attached();
         match &ask {
             Ask::View
@@ -138,7 +141,9 @@ impl Supervisor {
         }
         let text = match ask {
             Ask::View => return Ok(Answer::View(self.view())),
-            Ask::Overview | Ask::Watch => return Ok(Answer::Overview(Box::new(self.overview()))),
+            Ask::Overview | Ask::Watch | Ask::Sweep { .. } => {
+                return Ok(Answer::Overview(Box::new(self.overview())));
+            }
             Ask::StartUnit { name } => self.start_unit(&name)?,
             Ask::Run { work } => self.run_job(&work)?,
             Ask::Cancel { job } => self.cancel_job(&job)?,
@@ -194,12 +199,13 @@ impl Supervisor {
                 self.all_gone(&programs).await.and(done)?
             }
             Ask::Fault { text, ways, rule, clocks } => {
-                return Ok(self.make(text, (ways, rule), clocks).await);
+                return Ok(Answer::Done(self.make(text, (ways, rule), clocks).await));
             }
             Ask::Disk { text, nodes, rule } => {
                 self.need_disk_faults(&nodes).await?;
-                return Ok(self.make(text, faults::of_disks(&nodes, rule), Vec::new()).await);
+                return Ok(Answer::Done(self.make(text, faults::of_disks(&nodes, rule), Vec::new()).await));
             }
+            Ask::Aim { text, aim } => return self.aim(text, aim).await,
             Ask::Heal { id } => return self.heal(id).await,
             Ask::Down => {
                 self.event(if is_attached { "detached" } else { "cluster_down" }, None, Vec::new());
@@ -232,12 +238,12 @@ impl Supervisor {
         Ok(())
     }
 
-    async fn make(
+    pub(super) async fn make(
         &self,
         text: String,
         (ways, rule): (Vec<Way>, LinkRule),
         clocks: Vec<(Slot, i64)>,
-    ) -> Answer {
+    ) -> Done {
         let id = {
             let mut state = self.write();
             state.faults_made += 1;
@@ -249,7 +255,7 @@ impl Supervisor {
         self.event("fault_made", None, vec![("id", id.clone()), ("fault", text.clone())]);
         self.record();
         let pending = self.rules_settle().await;
-        Answer::Done(Done { text: format!("{id}: {text}"), faults: vec![id], pending })
+        Done { text: format!("{id}: {text}"), faults: vec![id], pending }
     }
 
     async fn heal(&self, id: Option<String>) -> Res<Answer> {
@@ -275,6 +281,7 @@ impl Supervisor {
             healed
         };
         let faults: Vec<String> = healed.iter().map(|fault| fault.id.clone()).collect();
+        faults.iter().for_each(|id| self.aims.taps.heal(id));
         let list: Vec<String> = healed.iter().map(|fault| format!("{} ({})", fault.id, fault.text)).collect();
         let text =
             if list.is_empty() { "no fault stood".into() } else { format!("healed {}", list.join(", ")) };

@@ -1,7 +1,9 @@
 //! Requests to the supervisor and its answers: one line of JSON each way, over a socket in the cluster's directory.
 
+mod directing;
 mod overview;
 
+pub use directing::Doors;
 pub use overview::{
     Changes, JobState, JobStep, JobView, Overview, UnitView, Work, overview, unit_processes, units,
 };
@@ -68,6 +70,15 @@ pub enum Ask {
         text: String,
         nodes: Vec<Slot>,
         rule: DiskRule,
+    },
+    /// Makes a fault that waits for one request.
+    Aim {
+        text: String,
+        aim: plait_aim::Aim,
+    },
+    /// Lets this connection direct the front doors for as long as it lasts. See [`Doors`].
+    Sweep {
+        setup: String,
     },
     /// Undoes one fault, or all (`None`).
     Heal {

@@ -79,6 +79,8 @@ pub fn of(account: &Account) -> NodeStatus {
         sql_memory_full: status.memory.is_full,
         cache_role: if cache.primary { CacheRole::Primary } else { CacheRole::Replica },
         cache_applied: cache.applied,
+        cache_chain: format!("{:016x}", cache.chain),
+        files_chain: format!("{:016x}", files.chain),
         cache_keys: cache.keys,
         cache_bytes: cache.bytes,
         cache_clients: cache.clients,

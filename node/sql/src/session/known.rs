@@ -158,6 +158,7 @@ pub static KNOWN: &[Known] = &[
     Known("skip_name_resolve", Fixed, Flag(true)),
     Known("slow_query_log", Same, Flag(true)),
     Known("slow_query_log_file", Fixed, Computed),
+    Known("socket", Fixed, Is("")),
     Known("sort_buffer_size", ANY, Is("262144")),
     Known("sql_auto_is_null", Same, Flag(false)),
     Known("sql_big_selects", Free, Flag(true)),

@@ -42,6 +42,7 @@ mod answers;
 pub mod auth;
 mod error;
 pub mod flag;
+pub mod follow;
 pub mod literal;
 mod login;
 mod packet;

@@ -95,5 +95,7 @@ pub async fn run(ctx: &Ctx, args: DrillArgs) -> Res<ExitCode> {
     let (ended, drill) =
         drill::drill(&ctx.control(), &Options { targets, faults: fault, addresses, command, orders, out })
             .await?;
-    Ok(trial::show(&ctx.say, "site-drill", &ended, own(&drill)))
+    let mut shown = own(&drill);
+    shown.figures.push(trial::by_chance(ctx));
+    Ok(trial::show(&ctx.say, "site-drill", &ended, shown))
 }

@@ -3,6 +3,7 @@
 use crate::api::{DiskRefusal, FilesStatus, LostFiles};
 use crate::event::Event;
 use crate::node::Replica;
+use plait_base::room::Checkpointed;
 use plait_base::{Mono, Now};
 use plait_files::{Answer, Query, Search};
 use std::time::Duration;
@@ -95,6 +96,7 @@ impl Replica {
         let contents = &self.files.contents;
         FilesStatus {
             files: space.files,
+            chain: self.tree().chain(),
             bytes: space.bytes,
             missing: contents.missing.len() as u64,
             open: self.files.open.len() as u64,

@@ -1,0 +1,136 @@
+//! The two sockets of a tapped connection, each with the bytes that have come and are not yet taken.
+
+use std::io;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+const READ_BYTES: usize = 16 << 10;
+/// A client may send so much ahead while it reads no answers. Servers take large pipelines in the same way.
+const AHEAD_BYTES_MAX: usize = 256 << 20;
+/// Longest wait for the other side to close too.
+const CLOSE_MAX: Duration = Duration::from_secs(1);
+
+/// The reason why a tap stops reading a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    ClientLeft,
+    NodeLeft,
+    /// The tap closes it, as a failure would.
+    Closed,
+    /// It goes on unread. The text says why a sweep can't vouch for it, if that is so.
+    Unread(Option<&'static str>),
+}
+
+pub(crate) type Step<T> = Result<T, Ending>;
+
+/// Bytes from one side.
+#[derive(Default)]
+pub(crate) struct Inbox {
+    bytes: Vec<u8>,
+    taken: usize,
+}
+
+impl Inbox {
+    pub fn rest(&mut self) -> &mut [u8] {
+        &mut self.bytes[self.taken..]
+    }
+
+    pub fn take(&mut self, count: usize) -> Vec<u8> {
+        self.taken += count;
+        self.bytes[self.taken - count..self.taken].to_vec()
+    }
+
+    pub fn take_all(&mut self) -> Vec<u8> {
+        self.take(self.bytes.len() - self.taken)
+    }
+
+    /// Returns false at the end of the stream.
+    async fn fill(&mut self, from: &mut (impl AsyncReadExt + Unpin)) -> bool {
+        self.bytes.drain(..std::mem::take(&mut self.taken));
+        self.bytes.reserve(READ_BYTES);
+        matches!(from.read_buf(&mut self.bytes).await, Ok(1..))
+    }
+}
+
+pub(crate) struct Link<'a> {
+    client: &'a mut TcpStream,
+    node: TcpStream,
+    pub from_client: Inbox,
+    pub from_node: Inbox,
+    client_has_left: bool,
+}
+
+impl Link<'_> {
+    /// `first` has the bytes that were already read from the client.
+    pub fn new(client: &mut TcpStream, node: TcpStream, first: Vec<u8>) -> Link<'_> {
+        let from_client = Inbox { bytes: first, taken: 0 };
+        Link { client, node, from_client, from_node: Inbox::default(), client_has_left: false }
+    }
+
+    /// Waits for bytes from either side, while a request is incomplete.
+    pub async fn await_client(&mut self) -> Step<()> {
+        if self.client_has_left {
+            return Err(Ending::ClientLeft);
+        }
+        tokio::select! {
+            is_open = self.from_client.fill(self.client) => is_open.then_some(()).ok_or(Ending::ClientLeft),
+            is_open = self.from_node.fill(&mut self.node) => is_open.then_some(()).ok_or(Ending::NodeLeft),
+        }
+    }
+
+    /// Waits for bytes from either side, while an answer is incomplete. The node hears if the client gives up.
+    pub async fn await_node(&mut self) -> Step<()> {
+        let ahead = self.from_client.rest().len();
+        if self.client_has_left && ahead == 0 {
+            let _ = self.node.shutdown().await;
+        }
+
+        let reads_client = !self.client_has_left && ahead < AHEAD_BYTES_MAX;
+        tokio::select! {
+            is_open = self.from_client.fill(self.client), if reads_client => self.client_has_left = !is_open,
+            is_open = self.from_node.fill(&mut self.node) => if !is_open {
+                return Err(if self.client_has_left { Ending::ClientLeft } else { Ending::NodeLeft });
+            },
+        }
+        Ok(())
+    }
+
+    pub async fn send_to_node(&mut self, bytes: &[u8]) -> Step<()> {
+        self.node.write_all(bytes).await.map_err(|_| Ending::NodeLeft)
+    }
+
+    /// Reads meanwhile, because a client may send all of a pipeline before it reads the first answer.
+    pub async fn send_to_client(&mut self, mut bytes: &[u8]) -> Step<()> {
+        let (mut from, mut to) = self.client.split();
+        while !bytes.is_empty() {
+            let reads = !self.client_has_left && self.from_client.rest().len() < AHEAD_BYTES_MAX;
+            tokio::select! {
+                biased;
+                written = to.write(bytes) => bytes = &bytes[written.map_err(|_| Ending::ClientLeft)?..],
+                is_open = self.from_client.fill(&mut from), if reads => self.client_has_left = !is_open,
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends the session on the node, and waits for that. So its locks are free before the client connects again.
+    pub async fn leave_node(&mut self) {
+        let _ = self.node.shutdown().await;
+        let _ = timeout(CLOSE_MAX, tokio::io::copy(&mut self.node, &mut tokio::io::sink())).await;
+    }
+
+    pub async fn end(mut self, ending: Ending) -> io::Result<()> {
+        if let Ending::Unread(_) = ending {
+            self.node.write_all(self.from_client.rest()).await?;
+            self.client.write_all(self.from_node.rest()).await?;
+            return tokio::io::copy_bidirectional(self.client, &mut self.node).await.map(drop);
+        }
+
+        // A socket that is closed with unread bytes is reset, and the client might then miss the earlier answers.
+        drop(self.node);
+        self.client.shutdown().await?;
+        timeout(CLOSE_MAX, tokio::io::copy(self.client, &mut tokio::io::sink())).await?.map(drop)
+    }
+}

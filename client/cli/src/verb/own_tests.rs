@@ -1,0 +1,38 @@
+//! The commands for testing one's own application: `plait sweep`, `aim` and `run`.
+
+use super::aim::AimArgs;
+use super::run::RunArgs;
+use super::sweep::SweepArgs;
+use crate::cli::Ctx;
+use plait_control::fail::Res;
+use plait_control::ops::owner;
+use std::process::ExitCode;
+
+#[derive(Debug, clap::Subcommand)]
+pub enum OwnTestsVerb {
+    /// Fail each request of your application in turn, and find its lost and doubled orders
+    Sweep(Box<SweepArgs>),
+    /// Fail one request at the front door: plait aim answer-lost COMMIT
+    Aim(AimArgs),
+    /// Run a command on a private cluster, and leave nothing behind: plait run -- pytest
+    Run(RunArgs),
+    /// Wait for the end of a cluster's owner, and end the cluster
+    #[command(hide = true)]
+    Reap,
+}
+
+impl OwnTestsVerb {
+    /// True for `plait run`, whose command gets the terminal and the user's own umask.
+    pub(crate) fn is_run(&self) -> bool {
+        matches!(self, OwnTestsVerb::Run(_))
+    }
+}
+
+pub async fn run(ctx: &Ctx, verb: OwnTestsVerb) -> Res<ExitCode> {
+    match verb {
+        OwnTestsVerb::Sweep(args) => super::sweep::run(ctx, *args).await,
+        OwnTestsVerb::Aim(args) => super::aim::run(ctx, args).await.map(|()| ExitCode::SUCCESS),
+        OwnTestsVerb::Run(args) => super::run::run(ctx, args).await,
+        OwnTestsVerb::Reap => owner::watch(&ctx.control()).await.map(|()| ExitCode::SUCCESS),
+    }
+}

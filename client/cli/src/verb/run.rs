@@ -1,0 +1,110 @@
+//! `plait run` gives one command a private cluster.
+
+use crate::cli::{Ctx, RealArgs};
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::home::{self, Place};
+use plait_control::ops::owner::{self, RUN_VARIABLE, Removal};
+use plait_control::ops::{env, up};
+use plait_control::ports::ANY_BASE;
+use plait_control::process::Process;
+use plait_control::programs::sibling;
+use rustix::fs::Mode;
+use rustix::process::{Signal, umask};
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::os::unix::process::ExitStatusExt;
+use std::process::{ExitCode, ExitStatus};
+use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
+
+#[derive(Debug, clap::Args)]
+pub struct RunArgs {
+    /// Factor for all ticks and leases, for a busy machine
+    #[arg(long, value_name = "N")]
+    timing_scale: Option<u32>,
+    /// Set a key of the nodes' configuration, as in limits.lease=500ms
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    #[command(flatten)]
+    real: RealArgs,
+    /// The command. It gets the variables of `plait env`, and `plait` means the private cluster in it
+    #[arg(required = true, trailing_var_arg = true)]
+    command: Vec<OsString>,
+}
+
+/// The command with the cluster's variables.
+fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<Command> {
+    let (place, plait) = (&ctx.place, sibling("plait")?);
+    let inherited = std::env::var_os("PATH").unwrap_or_default();
+    let path = std::env::join_paths(std::env::split_paths(&inherited).chain(plait.parent().map(Into::into)));
+
+    let mut command = Command::new(&words[0]);
+    command
+        .args(&words[1..])
+        .envs(env::variables(ctx)?)
+        .env("PATH", path.unwrap_or(inherited))
+        .env("PLAIT", plait);
+    command
+        .env("PLAIT_HOME", &place.home)
+        .env("PLAIT_NAME", &place.name)
+        .env("PLAIT_PORT_BASE", port_base.to_string());
+    command.env(RUN_VARIABLE, &place.home);
+    Ok(command)
+}
+
+/// Waits for the command, and passes signals on to it. A terminal has sent it Ctrl-C already.
+async fn follow(mut child: Child) -> std::io::Result<ExitStatus> {
+    let (process, has_terminal) = (child.id().and_then(Process::now), std::io::stdin().is_terminal());
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+
+    loop {
+        let came = tokio::select! {
+            status = child.wait() => return status,
+            _ = interrupt.recv(), if !has_terminal => Signal::INT,
+            _ = terminate.recv() => Signal::TERM,
+            _ = hangup.recv() => Signal::HUP,
+        };
+        process.iter().for_each(|process| _ = process.signal(came));
+    }
+}
+
+async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<ExitCode> {
+    let set = [args.set, args.real.settings()].concat();
+    let up =
+        up::up(ctx, &up::Options { port_base: Some(ANY_BASE), timing_scale: args.timing_scale, set }, None)
+            .await?;
+    up.out.map_or(Ok(()), Err)?;
+
+    let mut command = command(ctx, &args.command, up.cluster.base)?;
+    let own_umask = umask(users_umask);
+    let started = command.spawn();
+    umask(own_umask);
+
+    let failed = |e: std::io::Error| {
+        Fail::usage(format!("can't run {}", args.command[0].display()), e.to_string())
+            .next("for a line of the shell: plait run -- sh -c 'LINE'")
+    };
+    let status = follow(started.map_err(failed)?).await.map_err(failed)?;
+    // A shell reports a signal in the same way.
+    Ok(ExitCode::from(status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1) as u8))
+}
+
+pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
+    let users_umask = umask(Mode::RWXG | Mode::RWXO);
+    let temporary = std::path::absolute(std::env::temp_dir()).unwrap_or_else(|_| "/tmp".into());
+    let home = temporary.join(format!("plait-run-{}", &home::secret()?[..10]));
+    std::fs::create_dir(&home).map_err(|e| Fail::file("make", &home, &e))?;
+
+    let mut private = Context::new(Place::new(home, "default")?, None);
+    private.timeout = ctx.timeout;
+    let mut reaper = owner::appoint(&private.place, Process::myself(), Removal::Home)?;
+    let outcome = serve(&private, args, users_umask).await;
+
+    // If this fails, the reaper tries again.
+    owner::end(&private.after_cancellation(), Removal::Home).await?;
+    let _ = reaper.kill().and_then(|()| reaper.wait());
+    outcome
+}

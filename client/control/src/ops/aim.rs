@@ -1,0 +1,79 @@
+//! Aims a fault at one request, and finds out whether it has hit.
+
+use crate::aim::{Aim, Failure, Service};
+use crate::context::Context;
+use crate::events::{self, Event};
+use crate::fail::{Code, Fail, Res};
+use crate::supervise::talk::{self, Ask, Done};
+use crate::text::quoted;
+use std::time::Duration;
+
+const ANSWER_MAX: Duration = Duration::from_secs(5);
+const MATCHING_BYTES_MAX: usize = 1000;
+
+/// The command that makes this fault, without the word `plait`.
+fn command(aim: &Aim) -> String {
+    let words = [
+        Some(format!("aim {}", aim.failure.word())),
+        (!aim.matching.is_empty()).then(|| quoted(&crate::aim::plain(&aim.matching, MATCHING_BYTES_MAX))),
+        (aim.nth > 1).then(|| format!("--nth {}", aim.nth)),
+        (aim.service == Service::Cache).then(|| "--cache".to_owned()),
+    ];
+    words.into_iter().flatten().collect::<Vec<_>>().join(" ")
+}
+
+pub async fn make(ctx: &Context, aim: Aim) -> Res<Done> {
+    if (aim.failure, aim.service) == (Failure::Conflict, Service::Cache) {
+        return Err(Fail::usage(
+            "a command of the cache can't get a conflict",
+            "only Galera's transactions can",
+        )
+        .next("leave --cache out, or take another failure"));
+    }
+    let has_word = aim.matching.contains(char::is_alphanumeric);
+    if aim.matching.len() > MATCHING_BYTES_MAX || !aim.matching.is_empty() && !has_word {
+        let why = format!("it needs a word of the request, and at most {MATCHING_BYTES_MAX} bytes");
+        return Err(Fail::usage("no request can be found by this text", why)
+            .next("for example: 'INSERT INTO orders'"));
+    }
+    talk::deed(&ctx.place, &Ask::Aim { text: command(&aim), aim }, ANSWER_MAX).await
+}
+
+/// A fault that has hit.
+pub struct Hit {
+    pub id: String,
+    /// The shape of its request.
+    pub request: String,
+}
+
+/// Fails unless the aimed fault `id`, or the newest one, has hit. It waits only if the context has a timeout.
+pub async fn hit(ctx: &Context, id: Option<&str>) -> Res<Hit> {
+    let is_meant = |event: &Event| {
+        event.name == "fault_made"
+            && event.fact("fault").starts_with("aim ")
+            && id.is_none_or(|id| event.fact("id") == id)
+    };
+    let look = async || {
+        let standing = talk::view(&ctx.place).await?.faults;
+        let events = events::of_supervisor(&ctx.place);
+        let Some(made) = events.iter().rposition(is_meant) else {
+            let what =
+                id.map_or("no fault was aimed".to_owned(), |id| format!("there is no aimed fault '{id}'"));
+            return Err(Fail::state(what, "the cluster's events have none")
+                .next(ctx.command("aim answer-lost COMMIT")));
+        };
+
+        let (id, text) = (events[made].fact("id"), events[made].fact("fault"));
+        let fired = events[made..].iter().find(|event| event.name == "aim_fired" && event.fact("id") == id);
+        let missed = |why: &str| Fail::new(Code::Invalid, format!("{id} ({text}) has not fired"), why);
+        Ok(match fired {
+            Some(event) => Ok(Hit { id: id.to_owned(), request: event.fact("request").to_owned() }),
+            None if standing.iter().any(|fault| fault.id == id) => Err(missed(
+                "no such request has come through the front door",
+            )
+            .next(format!("connect as `{}` says, and prepare statements after the aim", ctx.command("env")))),
+            None => return Err(missed("it was healed before such a request came").next("aim again")),
+        })
+    };
+    ctx.until(ctx.patience(Duration::ZERO), look).await?
+}

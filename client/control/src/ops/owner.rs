@@ -1,0 +1,107 @@
+//! A cluster that ends with its *owner*, a process such as a test.
+//!
+//! A *reaper* waits for the owner's end, in a Unix session of its own. It starts before the cluster, so the owner may be
+//! killed at any moment. Invariant: it removes only data that was made for its owner.
+
+use super::down;
+use crate::context::Context;
+use crate::fail::{Fail, Res};
+use crate::home::{self, Place};
+use crate::process::{self, Process};
+use crate::programs::sibling;
+
+use serde::{Deserialize, Serialize};
+
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+/// The variable that the command of `plait run` has, and so all its descendants. Its value is the private directory.
+pub const RUN_VARIABLE: &str = "PLAIT_RUN";
+/// Time between two looks at whether the cluster still has this owner.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+/// What is removed when the owner has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Removal {
+    /// The cluster was there before. It is only stopped.
+    Nothing,
+    Cluster,
+    /// The whole private directory of `plait run`, and the processes of its command.
+    Home,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Ownership {
+    owner: Process,
+    removal: Removal,
+}
+
+impl Ownership {
+    fn path(place: &Place) -> PathBuf {
+        place.run().join("owner.json")
+    }
+
+    fn read(place: &Place) -> Option<Ownership> {
+        serde_json::from_str(&std::fs::read_to_string(Ownership::path(place)).ok()?).ok()
+    }
+}
+
+/// Takes `owner=PID` out of the settings of `plait up`.
+pub(super) fn take_flag(flags: &mut Vec<String>) -> Res<Option<Process>> {
+    let Some(flag) = flags.extract_if(.., |flag| flag.starts_with("owner=")).last() else { return Ok(None) };
+    let pid = flag.trim_start_matches("owner=");
+    let owner = pid.parse().ok().and_then(Process::now).filter(Process::alive);
+    owner.map(Some).ok_or_else(|| {
+        Fail::usage(format!("{pid} can't own a cluster"), "no process with this id runs")
+            .next("name the process of your tests, as in a shell: --owner $$")
+    })
+}
+
+/// Gives the cluster an owner, and returns the reaper. The cluster need not exist yet.
+pub fn appoint(place: &Place, owner: Process, removal: Removal) -> Res<Child> {
+    let earlier = Ownership::read(place).filter(|earlier| earlier.owner == owner);
+    let removal = earlier.map_or(removal, |earlier| earlier.removal.max(removal));
+    home::make_dir(&place.run())?;
+    home::replace(
+        &Ownership::path(place),
+        &serde_json::to_string(&Ownership { owner, removal }).expect("it is JSON"),
+    )?;
+
+    let plait = sibling("plait")?;
+    let mut reaper = Command::new(&plait);
+    reaper.args(["reap", "--name", &place.name, "--data-dir"]).arg(&place.home).env_remove(RUN_VARIABLE);
+    reaper.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).current_dir("/");
+    process::in_new_session(&mut reaper);
+    reaper.spawn().map_err(|e| Fail::unfit(format!("can't start {}", plait.display()), e.to_string()))
+}
+
+/// The work of the reaper. It ends early if the cluster is wiped, or gets another owner.
+pub async fn watch(ctx: &Context) -> Res<()> {
+    let Some(own) = Ownership::read(&ctx.place) else { return Ok(()) };
+    loop {
+        let has_ended = tokio::time::timeout(LOOK_EVERY, own.owner.ended()).await.is_ok();
+        // The command of `plait run` may wipe its cluster, and start another one.
+        if own.removal != Removal::Home && Ownership::read(&ctx.place).as_ref() != Some(&own) {
+            return Ok(());
+        }
+        if has_ended {
+            return end(ctx, own.removal).await;
+        }
+    }
+}
+
+/// Ends an owned cluster.
+pub async fn end(ctx: &Context, removal: Removal) -> Res<()> {
+    if removal != Removal::Home {
+        down::down(ctx, removal == Removal::Cluster).await?;
+        return home::remove(&Ownership::path(&ctx.place));
+    }
+
+    let home = &ctx.place.home;
+    process::kill_marked(RUN_VARIABLE, home);
+    for name in home::names(home) {
+        down::down(&ctx.at(Place::new(home.clone(), &name)?), true).await?;
+    }
+    home::remove_tree(home)
+}

@@ -1,0 +1,81 @@
+//! A private cluster for one test.
+
+use std::collections::BTreeMap;
+use std::ffi::{OsStr, OsString};
+use std::io::{self, BufRead, BufReader};
+use std::os::unix::ffi::OsStrExt;
+use std::process::{Child, Command, Stdio};
+
+/// Prints the variables, then an empty one, and waits for the end of its input.
+const HOLD: &str = r"env -0 && printf '\0' && exec cat";
+
+/// A cluster of `plait run`. It ends and is removed when this value is dropped, or when the process ends in any way.
+///
+/// ```no_run
+/// let cluster = plait_library::TestCluster::start()?;
+/// let url = cluster.variable("DATABASE_URL");
+/// assert!(cluster.plait().args(["aim", "answer-lost", "COMMIT"]).status()?.success());
+/// # Ok::<(), std::io::Error>(())
+/// ```
+#[derive(Debug)]
+pub struct TestCluster {
+    program: OsString,
+    run: Child,
+    variables: BTreeMap<OsString, OsString>,
+}
+
+impl TestCluster {
+    /// Starts it with the program that `$PLAIT` names, or else with `plait` on the `PATH`.
+    pub fn start() -> io::Result<TestCluster> {
+        TestCluster::start_with(std::env::var_os("PLAIT").unwrap_or_else(|| "plait".into()), &[])
+    }
+
+    /// `options` are those of `plait run`, as in `["--real", "sql"]`. The reason for a failure goes to standard error.
+    pub fn start_with(program: impl Into<OsString>, options: &[&str]) -> io::Result<TestCluster> {
+        let program = program.into();
+        let mut command = Command::new(&program);
+        command
+            .arg("run")
+            .args(options)
+            .args(["--", "/bin/sh", "-c", HOLD])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
+        let run = command
+            .spawn()
+            .map_err(|e| io::Error::new(e.kind(), format!("can't start {}: {e}", program.display())))?;
+        let mut cluster = TestCluster { program, run, variables: BTreeMap::new() };
+
+        for variable in BufReader::new(cluster.run.stdout.take().expect("it is piped")).split(0) {
+            let variable = variable?;
+            let Some(equals) = variable.iter().position(|byte| *byte == b'=') else { return Ok(cluster) };
+            let [name, value] =
+                [&variable[..equals], &variable[equals + 1..]].map(|part| OsStr::from_bytes(part).into());
+            cluster.variables.insert(name, value);
+        }
+        Err(io::Error::other(format!("`plait run` has started no cluster: {}", cluster.run.wait()?)))
+    }
+
+    /// A variable of `plait env`, such as `DATABASE_URL` or `REDIS_URL`.
+    pub fn variable(&self, name: &str) -> Option<&str> {
+        self.variables.get(OsStr::new(name))?.to_str()
+    }
+
+    /// A command that has the cluster's variables. It is ended together with the cluster.
+    pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
+        let mut command = Command::new(program);
+        command.envs(&self.variables);
+        command
+    }
+
+    /// The program `plait`, for this cluster.
+    pub fn plait(&self) -> Command {
+        self.command(&self.program)
+    }
+}
+
+impl Drop for TestCluster {
+    fn drop(&mut self) {
+        // The wait closes the command's input first.
+        let _ = self.run.wait();
+    }
+}

@@ -1,0 +1,127 @@
+//! Runs the user's commands, and ends whatever they leave running.
+//!
+//! Each has a Unix session of its own, and a variable by which its descendants are found wherever they go.
+
+use plait_control::aim::plain;
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::operation::{Stored, Undo};
+use plait_control::{process, text};
+use rustix::process::Signal;
+use serde::{Deserialize, Serialize};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe::Receiver;
+use tokio::sync::watch;
+
+/// The variable that marks the commands. Its value is the cluster's directory.
+const MARK: &str = "PLAIT_SWEEP";
+/// So much of the end of a command's output is kept.
+const KEPT_BYTES: usize = 4096;
+const LAST_WORDS_CHARS_MAX: usize = 200;
+/// Longest wait for the rest of the output of a command that has failed.
+const OUTPUT_MAX: Duration = Duration::from_millis(20);
+
+/// How a command has ended.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Exit {
+    Done,
+    /// With its exit code and its last line.
+    Failed(String),
+    /// It has not ended within this time.
+    Hung(Duration),
+}
+
+impl Exit {
+    /// The rest of a sentence about a command that was not done.
+    pub fn failure(&self) -> Option<String> {
+        match self {
+            Exit::Done => None,
+            Exit::Failed(why) => Some(format!("failed with {why}")),
+            Exit::Hung(limit) => Some(format!("did not end within {} (--command-limit)", text::span(*limit))),
+        }
+    }
+}
+
+pub(crate) struct Shell<'a> {
+    pub ctx: &'a Context,
+    pub variables: &'a [(&'static str, String)],
+    pub limit: Duration,
+}
+
+/// Reads a pipe to its end, and keeps the last bytes.
+async fn keep_end(mut output: Receiver, kept: watch::Sender<Vec<u8>>) {
+    let mut bytes = vec![0; 16 * KEPT_BYTES];
+    while let Ok(count @ 1..) = output.read(&mut bytes).await {
+        kept.send_modify(|kept| {
+            kept.extend_from_slice(&bytes[..count]);
+            kept.drain(..kept.len().saturating_sub(KEPT_BYTES));
+        });
+    }
+}
+
+impl Shell<'_> {
+    fn start(&self, line: &str, order: &str) -> io::Result<(tokio::process::Child, Receiver)> {
+        let (output, writer) = io::pipe()?;
+        let mut command = std::process::Command::new("/bin/sh");
+        command.args(["-c", line]).envs(self.variables.iter().cloned());
+        command.env("PLAIT_ORDER", order).env(MARK, self.ctx.place.dir());
+        command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
+        process::in_new_session(&mut command);
+
+        let child = tokio::process::Command::from(command).kill_on_drop(true).spawn()?;
+        Ok((child, Receiver::from_owned_fd(OwnedFd::from(output))?))
+    }
+
+    /// Runs a line of the shell, with the name of an order in `$PLAIT_ORDER`.
+    pub async fn run(&self, line: &str, order: &str) -> Res<Exit> {
+        let unfit = |e: io::Error| Fail::unfit("can't run /bin/sh", e.to_string());
+        let (mut child, output) = self.start(line, order).map_err(unfit)?;
+        let (kept, said) = watch::channel(Vec::new());
+        let reader = tokio::spawn(keep_end(output, kept));
+
+        let Ok(status) = tokio::time::timeout(self.limit, child.wait()).await else {
+            let group = child.id().and_then(|id| rustix::process::Pid::from_raw(id as i32));
+            // The child is not yet waited for, so the group is still its own.
+            let _ = group.map(|group| rustix::process::kill_process_group(group, Signal::KILL));
+            return Ok(Exit::Hung(self.limit));
+        };
+        let status = status.map_err(unfit)?;
+        if status.success() {
+            return Ok(Exit::Done);
+        }
+
+        // A process in the background may keep the pipe open.
+        let _ = tokio::time::timeout(OUTPUT_MAX, reader).await;
+        let said = String::from_utf8_lossy(&said.borrow()).into_owned();
+        let last = said
+            .lines()
+            .rfind(|line| !line.trim().is_empty())
+            .map(|line| plain(line.trim(), LAST_WORDS_CHARS_MAX));
+        let code = status.code().map_or_else(|| status.to_string(), |code| format!("exit code {code}"));
+        Ok(Exit::Failed(last.map_or(code.clone(), |last| format!("{code}: {last}"))))
+    }
+}
+
+/// Kills all processes that the commands have left.
+pub(crate) fn end_all(ctx: &Context) {
+    process::kill_marked(MARK, &ctx.place.dir());
+}
+
+/// Ends the commands of a sweep that has failed, or was killed.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct EndCommands {}
+
+impl Stored for EndCommands {
+    const NAME: &str = "sweep-commands";
+}
+
+impl Undo for EndCommands {
+    async fn undo(self, ctx: &Context) -> Res<String> {
+        end_all(ctx);
+        Ok(String::new())
+    }
+}

@@ -1,0 +1,129 @@
+//! `plait aim` fails one request, and the client gets what a real fault gives it.
+
+use super::shop;
+use std::io::Write;
+
+use plait_tests::cluster::Cluster;
+use plait_tests::raw::{Raw, Told};
+use serde_json::json;
+
+pub fn at_door(cluster: &Cluster) -> Raw {
+    Raw::try_open(cluster.base + 6).expect("the door serves")
+}
+
+/// Begins an order, and returns its connection before the COMMIT.
+pub fn begin_order(mut client: Raw, name: &str) -> Raw {
+    client.ok("BEGIN");
+    client.ok(&format!("INSERT INTO orders (name) VALUES ('{name}')"));
+    client.ok("UPDATE stock SET qty = qty - 1");
+    client
+}
+
+pub fn is_stored(client: &mut Raw, name: &str) -> bool {
+    let Told::Rows(rows) = client.query(&format!("SELECT id FROM orders WHERE name = '{name}'")) else {
+        panic!("the orders can be read")
+    };
+    !rows.is_empty()
+}
+
+/// The answer to the COMMIT of an order when `fault` happens just before it, and whether the order is stored.
+fn commit_after(cluster: &Cluster, name: &str, fault: &str) -> (Told, bool) {
+    let mut client = begin_order(at_door(cluster), name);
+    cluster.shell(fault).ok();
+    let told = client.query("COMMIT");
+    cluster.shell("plait up && plait wait").ok();
+    (told, is_stored(&mut at_door(cluster), name))
+}
+
+fn main_node(cluster: &Cluster) -> String {
+    cluster.status()["front_door"]["main"].as_str().expect("the door leads to a node").to_owned()
+}
+
+#[test]
+fn a_lost_request_and_a_lost_answer_are_those_of_a_node_that_dies() {
+    let cluster = shop("aim-lost");
+
+    let killed = commit_after(&cluster, "a", &format!("plait kill {}", main_node(&cluster)));
+    assert_eq!(killed, (Told::Gone, false));
+    assert_eq!(commit_after(&cluster, "b", "plait aim request-lost COMMIT"), killed);
+
+    // The power is cut at the first commit after the command has begun.
+    let power = cluster.begin(&["power-off", &main_node(&cluster), "--before-answer", "--timeout", "60s"]);
+    let mut client = at_door(&cluster);
+    let is_unanswered =
+        |name: &String| client.query(&format!("INSERT INTO orders (name) VALUES ('{name}')")) == Told::Gone;
+    let last =
+        (0..100_000).map(|number| format!("c{number}")).find(is_unanswered).expect("one gets no answer");
+    power.end(std::time::Duration::from_secs(60)).ok();
+    cluster.shell("plait up && plait wait").ok();
+    assert!(is_stored(&mut at_door(&cluster), &last));
+    assert_eq!(commit_after(&cluster, "d", "plait aim answer-lost COMMIT"), (Told::Gone, true));
+}
+
+#[test]
+fn an_aimed_fault_is_listed_fires_once_and_can_be_healed() {
+    let cluster = shop("aim-life");
+    let (mut client, node) = (at_door(&cluster), main_node(&cluster));
+    cluster.plait(&["aim", "fired"]).refused(6);
+    cluster.plait(&["aim", "conflict", "--cache"]).refused(2);
+
+    cluster.plait(&["aim", "request-lost"]).ok();
+    assert!(cluster.plait(&["status"]).ok().out.contains("aim request-lost"));
+    cluster.plait(&["aim", "fired"]).refused(1);
+    cluster.plait(&["heal", "f1"]).ok();
+    client.ok("DELETE FROM orders");
+    assert!(cluster.plait(&["aim", "fired", "f1"]).refused(1).err.contains("healed"));
+
+    cluster.plait(&["aim", "kill", "insert into `orders`", "--nth", "3"]).ok();
+    for name in ["a", "b", "c"] {
+        assert_eq!(cluster.status()["faults"].as_array().map(Vec::len), Some(1));
+        client.ok("INSERT IGNORE INTO order_keys VALUES ('orders')");
+        client.ok(&format!("INSERT INTO orders (name) VALUES ('{name}')"));
+    }
+    assert_eq!(client.query("SELECT 1"), Told::Gone);
+    assert_eq!(
+        cluster.plait(&["aim", "fired", "--json"]).ok().json()["request"],
+        "INSERT INTO orders (name) VALUES (?)"
+    );
+    assert_eq!(cluster.status()["faults"], json!([]));
+
+    let story = cluster.plait(&["explain"]).ok().out;
+    assert!(
+        story.contains("aimed at one request") && story.contains(&format!("{node} was killed")),
+        "{story}"
+    );
+}
+
+#[test]
+fn large_requests_and_pipelines_pass_a_tap_unchanged() {
+    let cluster = shop("aim-large");
+    cluster.shell("plait aim request-lost never && plait aim request-lost never --cache").ok();
+
+    let mut client = at_door(&cluster);
+    let long = "x".repeat(17 << 20);
+    assert_eq!(client.query(&format!("SELECT '{long}'")), Told::Rows(vec![vec![Some(long)]]));
+
+    // Neither the commands nor their answers fit into the sockets' buffers, and the client reads only at the end.
+    let (value, mut stream) =
+        ("v".repeat(64 << 10), std::net::TcpStream::connect(("127.0.0.1", cluster.base + 7)).unwrap());
+    let bulk = format!("${}\r\n{value}\r\n", value.len());
+    stream.write_all(b"AUTH plait\r\n").unwrap();
+    stream.write_all(format!("*2\r\n$4\r\nECHO\r\n{bulk}").repeat(400).as_bytes()).unwrap();
+    stream.shutdown(std::net::Shutdown::Write).unwrap();
+    assert!(std::io::read_to_string(stream).unwrap() == format!("+OK\r\n{}", bulk.repeat(400)));
+}
+
+#[test]
+fn a_client_that_prefers_tls_does_not_escape_an_aim() {
+    if !plait_tests::need::program("mariadb") {
+        return;
+    }
+    let cluster = shop("aim-tls");
+    let script = format!(
+        "client() {{ mariadb --ssl -h 127.0.0.1 -P {} -uplait -pplait shop \"$@\" 2>&1; }}
+        client --skip-reconnect -e 'system plait aim request-lost DELETE'; client -e 'DELETE FROM orders'; plait aim fired",
+        cluster.base + 6
+    );
+    let said = cluster.shell(&script).ok().out;
+    assert!(said.contains("has closed 1 open connection") && said.contains("f1 has fired"), "{said}");
+}
