@@ -47,7 +47,7 @@ pub struct Options {
     /// Queries that must return no row, and commands that must succeed.
     pub checks: Vec<String>,
     pub check_commands: Vec<String>,
-    /// Commands that run before each case, and before its checks.
+    /// Commands that run before each order, and before its checks.
     pub before: Option<String>,
     pub settle: Option<String>,
     /// If there are any, only these are tried.

@@ -138,12 +138,19 @@ impl<'a> Runner<'a> {
         })
     }
 
-    /// Runs `--before` or `--settle`, if it is given.
-    async fn help(&self, option: &str, line: Option<&str>, order: &str) -> Res<()> {
+    /// Runs `--before` or `--settle` for each order, if it is given.
+    async fn help(&self, option: &str, line: Option<&str>, orders: &[String]) -> Res<()> {
         let Some(line) = line else { return Ok(()) };
-        let Some(failure) = self.buyer.shell.run(line, order).await?.failure() else { return Ok(()) };
-        Err(Fail::state(format!("the command of {option} does not work"), format!("it {failure}"))
-            .next(format!("try it with the variables of: {}", self.ctx.command("env"))))
+        for order in orders {
+            if let Some(failure) = self.buyer.shell.run(line, order).await?.failure() {
+                return Err(Fail::state(
+                    format!("the command of {option} does not work"),
+                    format!("it {failure}"),
+                )
+                .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+            }
+        }
+        Ok(())
     }
 
     /// Returns false if requests keep coming.
@@ -207,7 +214,7 @@ impl<'a> Runner<'a> {
         let mut orders: Vec<String> = numbers.map(|number| format!("{}{number}x", self.mark)).collect();
         self.orders_made += orders.len() as u64;
 
-        self.help("--before", self.options.before.as_deref(), &orders[0]).await?;
+        self.help("--before", self.options.before.as_deref(), &orders).await?;
         if let Some(broken) = self.judge.broken(&self.buyer.shell, &orders[0]).await? {
             shell::end_all(self.ctx);
             return Ok(Err(broken));
@@ -224,7 +231,7 @@ impl<'a> Runner<'a> {
         orders.truncate(exits.len());
 
         if let Some(settle) = self.options.settle.as_deref().filter(|_| is_quiet) {
-            self.help("--settle", Some(settle), &orders[0]).await?;
+            self.help("--settle", Some(settle), &orders).await?;
             self.await_quiet().await?;
         }
         let counts = self.judge.count(&orders).await?;
