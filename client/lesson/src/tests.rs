@@ -37,7 +37,7 @@ fn the_built_in_labs_are_numbered_and_short_and_have_a_wrong_solution() {
     let labs = folder::every(None).expect("they can be read");
     assert_eq!(
         labs.iter().map(|lab| lab.number()).collect::<Vec<_>>(),
-        (1..=29).map(Some).collect::<Vec<_>>()
+        (1..=30).map(Some).collect::<Vec<_>>()
     );
     for lab in labs {
         assert!(

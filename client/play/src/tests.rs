@@ -87,7 +87,7 @@ fn sit(setup: Value) -> (Value, Vec<Value>) {
 #[test]
 fn each_lab_that_needs_only_the_nodes_passes() {
     let labs = lab::list().expect("they are read");
-    let absent: Vec<u32> = (1..=29).filter(|n| labs.iter().all(|lab| lab.number != Some(*n))).collect();
+    let absent: Vec<u32> = (1..=30).filter(|n| labs.iter().all(|lab| lab.number != Some(*n))).collect();
     assert_eq!(absent, [11, 12, 17, 18, 19, 20, 21, 30]);
     let failed = labs.iter().filter_map(|lab| {
         let (record, wrong) = sit(json!({ "lab": lab.id }));

@@ -1,6 +1,6 @@
 //! Runs the command without a fault until its caches are warm, and keeps the requests that it then sends.
 
-use crate::runs::{Ran, Runner};
+use crate::runs::{Pace, Ran, Runner};
 use crate::shell::Exit;
 use plait_control::aim::{Kind, Order, REQUESTS_MAX, Request};
 use plait_control::context::{Context, Step};
@@ -93,7 +93,7 @@ pub(crate) async fn record(runner: &mut Runner<'_>, step: &Step<'_>) -> Res<Base
     let mut runs: Vec<Ran> = Vec::new();
     while !are_enough(&runs) {
         step.now(&format!("run {}", runs.len() + 1));
-        let ran = runner.run(None, Duration::ZERO).await?.map_err(|broken| {
+        let ran = runner.run(None, Pace::default()).await?.map_err(|broken| {
             Fail::state("a check fails before any order", broken.clause())
                 .next("correct it, or prepare the data with --before")
         })?;

@@ -31,6 +31,15 @@ const LOCK_WAIT: Duration = Duration::from_millis(250);
 /// So does a second run that takes this much longer than three usual ones.
 const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
 
+/// The facts by which a race tells a second run that waits from one that is slow.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct Pace {
+    /// The time of a run without a fault.
+    usual: Duration,
+    /// True if the first run has taken a lock before it is held.
+    may_block: bool,
+}
+
 /// What a run has done.
 pub(crate) struct Ran {
     pub record: Record,
@@ -180,8 +189,8 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs the command until the doors hold it, then a second one, and lets the first go on.
-    async fn race(&mut self, orders: &[String], usual: Duration) -> Res<Vec<Exit>> {
-        let (buyer, doors, lock_wait) = (&self.buyer, &mut self.doors, LOCK_WAIT * self.scale);
+    async fn race(&mut self, orders: &[String], pace: Pace) -> Res<Vec<Exit>> {
+        let (buyer, doors, scale) = (&self.buyer, &mut self.doors, self.scale);
         let ended = [const { std::cell::Cell::new(false) }; 2];
         let buy = async |client: usize| {
             let exit = buyer.buy(client, &orders[client]).await;
@@ -193,9 +202,9 @@ impl<'a> Runner<'a> {
             if !watch(doors, LOOK_SOON, |look| look.is_held, &|| ended[0].get()).await? {
                 return Ok(None);
             }
-            let late = Instant::now() + 3 * usual + SECOND_RUN_GRACE;
+            let late = Instant::now() + 3 * pace.usual + SECOND_RUN_GRACE * scale;
             let release = async {
-                let is_stuck = |look: &Look| look.waiting > Some(lock_wait);
+                let is_stuck = |look: &Look| pace.may_block && look.waiting > Some(LOCK_WAIT * scale);
                 let is_over = |look: &Look| ended[1].get() && look.waiting.is_none() && look.idle >= QUIET;
                 watch(doors, LOOK_SOON, |look| is_stuck(look) || is_over(look), &|| Instant::now() > late)
                     .await?;
@@ -207,8 +216,8 @@ impl<'a> Runner<'a> {
         Ok([first].into_iter().chain(second).collect())
     }
 
-    /// `usual` is the time of a run without a fault. `Err` has a check that fails before the command has run.
-    pub async fn run(&mut self, case: Option<Case>, usual: Duration) -> Res<Result<Ran, Harm>> {
+    /// `Err` has a check that fails before the command has run.
+    pub async fn run(&mut self, case: Option<Case>, pace: Pace) -> Res<Result<Ran, Harm>> {
         let is_race = case.is_some_and(|case| case.failure == Failure::Race);
         let numbers = (self.orders_made + 1..).take(1 + usize::from(is_race));
         let mut orders: Vec<String> = numbers.map(|number| format!("{}{number}x", self.mark)).collect();
@@ -224,7 +233,7 @@ impl<'a> Runner<'a> {
         self.doors.order(Order::Begin(case)).await?;
         let began = Instant::now();
         let exits =
-            if is_race { self.race(&orders, usual).await? } else { self.buy_alone(&orders[0]).await? };
+            if is_race { self.race(&orders, pace).await? } else { self.buy_alone(&orders[0]).await? };
         let (took, is_quiet) = (began.elapsed(), self.await_quiet().await?);
         let record = self.doors.take().await?;
         let bypassed = sockets.map(|before| before.bypassed_since(&record.ports)).unwrap_or_default();
@@ -243,19 +252,23 @@ impl<'a> Runner<'a> {
 
     /// Runs a case. If its request does not come, or the command hangs, the application gets one run to recover, and a
     /// second chance.
-    async fn reach(&mut self, case: Case, usual: Duration) -> Res<Result<Ran, Harm>> {
-        let first = self.run(Some(case), usual).await?;
+    async fn reach(&mut self, case: Case, pace: Pace) -> Res<Result<Ran, Harm>> {
+        let first = self.run(Some(case), pace).await?;
         if !first.as_ref().is_ok_and(|ran| ran.hit().is_none() || matches!(ran.exits[0], Exit::Hung(_))) {
             return Ok(first);
         }
-        let _recovery = self.run(None, usual).await?;
-        self.run(Some(case), usual).await
+        let _recovery = self.run(None, pace).await?;
+        self.run(Some(case), pace).await
     }
 
     /// Tries a case, and gives it its fate. A harm counts only if it comes a second time.
     pub async fn try_case(&mut self, baseline: &Baseline, tried: &mut Tried) -> Res<()> {
         self.buyer.ledger.note("aim", &tried.case.to_string());
-        let ran = match self.reach(tried.case, baseline.took).await? {
+        let earlier = &baseline.requests[..tried.request.unwrap_or_default()];
+        let may_block = earlier.iter().any(|request| request.may_conflict || request.kind == Kind::Lock);
+        let pace = Pace { usual: baseline.took, may_block };
+
+        let ran = match self.reach(tried.case, pace).await? {
             Ok(ran) => ran,
             Err(broken) => {
                 (tried.fate, tried.why) = (
@@ -271,7 +284,7 @@ impl<'a> Runner<'a> {
         let is_unconfirmed =
             ran.exits.iter().zip(&ran.counts).any(|(exit, count)| *exit != Exit::Done && *count > 0);
         (tried.fate, tried.why) = match (harm, ran.incomplete()) {
-            (Some(harm), _) => match self.reach(tried.case, baseline.took).await? {
+            (Some(harm), _) => match self.reach(tried.case, pace).await? {
                 Ok(again) if again.harm.is_none() => {
                     (Fate::NotReached, format!("in only one of two runs, {}", harm.clause()))
                 }
