@@ -28,6 +28,7 @@ pub const TOOLS: Story = Story {
         files get var/b copy.txt, files locks var/b, files rm var/b, sql -e CREATE/**/TABLE/**/t(a/**/INT), risks, \
         probe reads --rounds 2, probe cashiers --tries 2, probe cache --for 1s, load shop --for 1s, \
         load shop --for 10m --detach, jobs ls, jobs cancel, jobs wait, failover cache, slow-disk n3 --delay 1ms, heal, \
+        aim request-lost, aim fired, heal, \
         chaos live --for 1s --faults none --out live, chaos check live/history.jsonl --workload bank, \
         debug checkpoint n1, kill n2 n3, full-disk n3, heal, down, wipe n2,n3 --i-accept-data-loss, \
         bootstrap --node n1 --i-accept-data-loss, hosts 127.0.0.1 127.0.0.2 127.0.0.3, hosts --update plait-hosts",
@@ -58,7 +59,7 @@ pub const SITE: Story = Story {
     name: "site",
     label: "",
     commands: "site up, site status, site scale --web 1, site get, site logs, site config, site drill lb1 --fault kill, \
-        site status, site down",
+        site status, sweep --time-limit 1ms, site down",
 };
 
 pub const PROJECT: Story = Story {
@@ -88,7 +89,8 @@ pub const BENCH: Story = Story {
 pub const ALL: [Story; 9] = [CLUSTER, TOOLS, SIMULATOR, LAB, BACKUP, SITE, PROJECT, REAL, BENCH];
 
 /// Commands that no story runs: they print no document, or `attach.rs` runs them.
-pub const ELSEWHERE: [&str; 6] = ["help", "completion", "files cat", "site exec", "attach", "manual-pages"];
+pub const ELSEWHERE: [&str; 7] =
+    ["help", "completion", "files cat", "site exec", "run", "attach", "manual-pages"];
 
 impl Story {
     pub fn commands(&self) -> impl Iterator<Item = &'static str> {
