@@ -213,3 +213,14 @@ fn work_that_is_left_for_later_is_checked_after_it_has_settled() {
     );
     verdict(&sweep(&cluster, &checkout("plain"), &["--check", check, "--settle", settle]), 0);
 }
+
+#[test]
+fn a_sweep_shows_its_time_left() {
+    if !has_drivers() {
+        return;
+    }
+    let ran = sweep(&shop("sweep-progress"), &checkout("plain"), &["--progress", "json"]);
+
+    let (_, rest) = ran.err.split_once("1 of 12, 0 harmful, about ").unwrap_or_else(|| panic!("{ran}"));
+    assert!(rest.starts_with(|first: char| first.is_ascii_digit()), "{ran}");
+}

@@ -127,7 +127,7 @@ async fn try_all(
         let each = if done == 0 { baseline.took } else { began.elapsed() / done as u32 };
         let left = each * (count - done) as u32;
         let left = ends.map_or(left, |ends| left.min(ends.saturating_duration_since(Instant::now())));
-        let now = format!("{} of {count}, {harmful} harmful, about {} left", done + 1, text::lasting(left));
+        let now = format!("{} of {count}, {harmful} harmful, about {} left", done + 1, text::span(left));
         step.figures(
             &now,
             &json!({ "done": done as f64 / count as f64, "harmful": harmful, "left_s": left.as_secs() }),
