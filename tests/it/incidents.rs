@@ -23,7 +23,11 @@ const SECTIONS: &[(&str, Outcome, Outcome)] = &[
     ("Upserts use up a key", Some(&["167"]), Some(&["167"])),
     ("Two nodes die", Some(&["1047", "COUNT(*) 1"]), None),
     ("A split brain", Some(&["split brain", "equal after"]), None),
-    ("All nodes crash", Some(&["a crash of all nodes loses confirmed writes", "are lost"]), None),
+    (
+        "All nodes crash",
+        Some(&["a crash of all nodes loses confirmed writes", "the database lacks them"]),
+        None,
+    ),
     ("Requests queue", Some(&["200 "]), Some(&["200 "])),
     ("One node's disk fills", None, Some(&["n1 crashed"])),
 ];
