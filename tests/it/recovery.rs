@@ -121,12 +121,15 @@ mod long {
         insert(&cluster, 1, 100, 40_000);
         let rows = std::thread::scope(|scope| {
             static ENDS: AtomicBool = AtomicBool::new(false);
+            static WRITES: AtomicBool = AtomicBool::new(true);
             let mut session = Raw::open(&cluster, 1);
             let writer = scope.spawn(move || {
                 // One write for each look keeps the rate below that of the link.
                 wait::until("the transfer ends", LIMIT, || {
                     // A write may be refused while the leader changes.
-                    session.query("INSERT INTO t (v) VALUES (REPEAT('y', 12000))");
+                    if WRITES.load(Ordering::Relaxed) {
+                        session.query("INSERT INTO t (v) VALUES (REPEAT('y', 12000))");
+                    }
                     ENDS.load(Ordering::Relaxed).then_some(()).ok_or_else(String::new)
                 });
             });
@@ -134,13 +137,22 @@ mod long {
                 let first = [1, 2].map(|node| account(&cluster, node)["log_first_index"].as_u64());
                 first.iter().all(|first| *first > Some(1)).then_some(()).ok_or(format!("{first:?}"))
             });
+            let has_arrived = |bytes_min: u64| {
+                wait::until("a part has arrived", LIMIT, || {
+                    let bytes = account(&cluster, 3)["snapshot_bytes"].as_u64();
+                    (bytes > Some(bytes_min)).then_some(()).ok_or(format!("{bytes:?}"))
+                });
+            };
+
+            // The logs are kept from the first fetch on. A cut between the offer and that fetch costs another offer.
+            WRITES.store(false, Ordering::Relaxed);
             for line in ["kill n3", "throttle n1,n2>n3 --rate 3mbit", "start n3 --refill --no-wait"] {
                 plait(&cluster, line).ok();
             }
-            wait::until("a part has arrived", LIMIT, || {
-                let bytes = account(&cluster, 3)["snapshot_bytes"].as_u64();
-                (bytes > Some(1 << 20)).then_some(()).ok_or(format!("{bytes:?}"))
-            });
+            has_arrived(0);
+            WRITES.store(true, Ordering::Relaxed);
+
+            has_arrived(1 << 20);
             plait(&cluster, "failover cache").ok();
             plait(&cluster, "start n3").ok();
             votes(&cluster, 3);

@@ -161,7 +161,10 @@ fn a_long_script_and_a_long_write_set_are_named_as_causes() {
         });
     };
 
-    cluster.shell("plait cache EVAL 'while true do end' 0 >/dev/null 2>&1 &").ok();
+    // Sentinel ends a long script at once, unless it has written something.
+    cluster
+        .shell("plait cache EVAL \"redis.call('SET', 'a', 1) while true do end\" 0 >/dev/null 2>&1 &")
+        .ok();
     says(&["runs a long script"]);
     explained(&cluster, "was busy with a long script");
     cluster.shell("plait kill n1/redis && plait start n1/redis").ok();
