@@ -24,7 +24,7 @@ const VERSION: u8 = 2;
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 2;
+pub const RULES: u16 = 3;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 
