@@ -75,6 +75,8 @@ pub struct NodeStatus {
     pub sql_memory_bytes_max: u64,
     #[serde(with = "as_text")]
     pub sql_memory_full: bool,
+    /// `None` if the node has no budget, or is too old to report it.
+    pub memory: Option<Memory>,
     pub cache_role: CacheRole,
     pub cache_applied: u64,
     /// The hash chains of the cache and the files. They are empty if the node is too old to report them.
@@ -157,6 +159,30 @@ pub enum CacheRole {
     #[default]
     Replica,
     Primary,
+}
+
+/// A node's budget for its memory, and the parts of what it uses, in bytes.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Memory {
+    pub budget: u64,
+    /// All that the process has allocated. The parts are computed, and `other` is the rest.
+    pub used: u64,
+    /// True while the node frees memory, and refuses all but modest requests.
+    pub short: bool,
+    pub rows: u64,
+    pub old_versions: u64,
+    /// Transactions, the work of statements, temporary tables and variables.
+    pub sessions: u64,
+    pub cache: u64,
+    /// The bound that is in force, and the most that the budget allows for it.
+    pub cache_max: u64,
+    pub cache_share: u64,
+    pub files: u64,
+    pub files_max: u64,
+    pub log: u64,
+    /// Connections, queues, scripts, and the node's own tables.
+    pub other: u64,
 }
 
 /// The promise of each service that is in force, as a sentence.

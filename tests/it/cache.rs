@@ -34,7 +34,7 @@ fn copy(cluster: &Cluster, node: u8) -> u16 {
 }
 
 /// Connects and logs in.
-fn connect(port: u16) -> std::io::Result<Connection> {
+pub fn connect(port: u16) -> std::io::Result<Connection> {
     let mut connection = Connection::open(at(port), ANSWER_MAX)?;
     connection.ask(&["AUTH", PASSWORD])?;
     Ok(connection)

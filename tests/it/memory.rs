@@ -1,21 +1,27 @@
-//! A store that outgrows its memory refuses writes, and says why.
+//! No client can take a node beyond its memory: the request is refused, and its error says why.
 
-use plait_tests::cluster::{Cluster, Ran, binary, run};
+mod greedy;
+mod requests;
+
+use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::wait;
 use serde_json::Value;
-use std::process::Command;
+
 use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(120);
 
+/// A node's memory in these tests, in KiB.
+const SMALL_KIB: u32 = 296_960;
+
 /// Runs `plait up` with this limit on the data of each process, in KiB.
 fn up_within(cluster: &Cluster, kib: u32) -> Ran {
-    let mut shell = Command::new("sh");
-    shell.args(["-c", &format!("ulimit -d {kib} && exec \"$@\""), "sh"]).arg(binary("plait"));
-    shell
-        .args(["up", "--name", "t", "--port-base", &cluster.base.to_string()])
-        .env("PLAIT_HOME", &cluster.home);
-    run(&mut shell, LIMIT)
+    cluster.shell(&format!("ulimit -d {kib} && plait up"))
+}
+
+fn assert_no_node_has_ended(cluster: &Cluster) {
+    let nodes = cluster.status()["nodes"].as_array().cloned().expect("a list");
+    assert!(nodes.iter().all(|node| node["crashes"] == 0), "{nodes:?}");
 }
 
 fn finding(cluster: &Cluster) -> Option<Value> {
@@ -25,7 +31,7 @@ fn finding(cluster: &Cluster) -> Option<Value> {
 /// Runs the statement until it gets 1114. Returns how often it has worked, and whether `status` has warned meanwhile.
 fn fill(cluster: &Cluster, statement: &str) -> (u32, bool) {
     let mut has_warned = false;
-    for done in 0..200 {
+    for done in 0..300 {
         let ran = cluster.plait(&["sql", ["n1", "n2", "n3"][done as usize % 3], "-e", statement]);
         if ran.code != Some(0) {
             assert!(ran.err.contains("1114") && ran.err.contains("sql.memory_bytes_max"), "{ran}");
@@ -41,7 +47,7 @@ fn a_full_memory_is_a_refusal() {
     let cluster = Cluster::new("memory");
     let sql = |text: &str| cluster.plait(&["sql", "-e", text]).ok();
     let insert = "INSERT INTO t (b) VALUES (REPEAT('x', 1000000))";
-    up_within(&cluster, 296_960).ok();
+    up_within(&cluster, SMALL_KIB).ok();
     sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)");
     let (rows, has_warned) = fill(&cluster, insert);
     assert!(rows > 3 && has_warned, "{rows}");
@@ -49,7 +55,7 @@ fn a_full_memory_is_a_refusal() {
     assert!(cluster.plait(&["doctor"]).out.contains("The memory of the SQL store is full"));
 
     cluster.plait(&["down"]).ok();
-    up_within(&cluster, 296_960).ok();
+    up_within(&cluster, SMALL_KIB).ok();
     assert_eq!(fill(&cluster, insert).0, 0);
     sql("DELETE FROM t");
     assert_eq!(finding(&cluster), None);
@@ -59,11 +65,13 @@ fn a_full_memory_is_a_refusal() {
     let small = "INSERT INTO t (a, b) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 70) \
         SELECT x.i, y.i FROM n x, n y";
     assert!(fill(&cluster, small).0 > 3);
-    let nodes = cluster.status()["nodes"].as_array().cloned().expect("a list");
-    assert!(nodes.iter().all(|node| node["crashes"] == 0), "{nodes:?}");
+    let all = cluster.plait(&["sql", "-e", "DELETE FROM t"]).refused(1);
+    assert!(all.err.contains("LIMIT") && all.err.contains("host.memory_bytes_max"), "{all}");
+    sql("DELETE FROM t LIMIT 50000");
+    assert_no_node_has_ended(&cluster);
 
     // A person may choose more than there is. The nodes then end, and `status` names the cause.
-    cluster.plait(&["up", "--set", "sql.memory_bytes_max=0"]).ok();
+    cluster.plait(&["up", "--set", "host.memory_bytes_max=0"]).ok();
     sql("CREATE TABLE u (b LONGBLOB)");
     wait::until("a node runs out of memory", LIMIT, || {
         let _may_be_refused = cluster.plait(&["sql", "-e", "INSERT INTO u VALUES (REPEAT('x', 12000000))"]);

@@ -51,7 +51,7 @@ const FAULTY: [(&str, &str, &str, &str); 8] = [
     ),
 ];
 
-fn has_drivers() -> bool {
+pub fn has_drivers() -> bool {
     let python = Command::new("python3").args(["-c", "import pymysql, redis"]).output();
     need::met("pymysql", python.is_ok_and(|ran| ran.status.success()), "is not installed, or redis-py is not")
 }

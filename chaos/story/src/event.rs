@@ -139,6 +139,10 @@ impl Event {
             }
             "checkpoint_done" => format!("has written its checkpoint (seqno {})", fact("seqno")),
             "checkpoint_failed" => format!("can't write its checkpoint: {}", fact("why")),
+            "checkpoint_lags" => {
+                "lets the writers of the cache and the files wait for its checkpoint".to_owned()
+            }
+            "session_ended_for_memory" => "has ended a SQL session, because its memory is short".to_owned(),
             "log_cut" => format!("drops the entries of its log below {}", fact("below")),
             "member_removed" => format!("removes {} from the group", fact("member")),
             "learner_added" => format!("takes {} into the group, without a vote", fact("member")),

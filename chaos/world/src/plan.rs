@@ -7,6 +7,7 @@
 mod bad;
 mod checkpoints;
 mod draw;
+pub(crate) mod floods;
 mod names;
 mod recoveries;
 mod written;
@@ -368,7 +369,14 @@ pub enum FaultKind {
         other: Option<u8>,
     },
     /// The node takes longer to write each part of a snapshot that it receives, and to read the whole of it back.
-    SlowTransfer { node: u8, write_us: u64, read_back_ms: u64 },
+    /// With `checkpoints`, its own checkpoints are as slow.
+    SlowTransfer {
+        node: u8,
+        write_us: u64,
+        read_back_ms: u64,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        checkpoints: bool,
+    },
 }
 
 impl FaultKind {
@@ -573,9 +581,10 @@ impl FaultKind {
                 let other = other.map_or(String::new(), |other| format!(" and n{other}"));
                 format!("all nodes will be killed, and n{node}{other} wiped")
             }
-            SlowTransfer { node, write_us, read_back_ms } => format!(
-                "n{node} takes {} for each part of a snapshot, and {read_back_ms} ms to read it back",
-                ms(write_us)
+            SlowTransfer { node, write_us, read_back_ms, checkpoints } => format!(
+                "n{node} takes {} for each part of a {}, and {read_back_ms} ms to read it back",
+                ms(write_us),
+                if *checkpoints { "checkpoint" } else { "snapshot" }
             ),
             Full { node } => format!("the disk of n{node} is full"),
             Upgrade { clean, .. } => {

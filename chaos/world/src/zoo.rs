@@ -124,6 +124,7 @@ impl Bug {
                 O::DuplicateApplied => &["chain"],
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::ProbeSkipsLog => &["probe"],
+                O::LagNotTold => &["log"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
                 O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
@@ -209,6 +210,7 @@ impl Bug {
                 "checkpoints"
             }
             Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
+            Bug::Order(order::Bug::LagNotTold) => "floods",
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(

@@ -45,6 +45,10 @@ impl Sent {
                     "This is about the content of a file, which travels beside the log."
                 }
                 Ok(Content::RowQueues(_)) => "This is about the queue for a row that is read FOR UPDATE.",
+                Ok(Content::Lag(true)) => {
+                    "My checkpoint lags. Let the writers of the cache and the files wait."
+                }
+                Ok(Content::Lag(false)) => "My checkpoint has caught up. The writers may go on.",
                 Err(_) => "This was damaged on its way.",
             };
             vec![("other", other.to_owned())]

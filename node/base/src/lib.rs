@@ -6,6 +6,7 @@
 //!
 //! A type belongs here if three crates use it. Others stay in the crate that uses them.
 
+pub mod budget;
 pub mod codec;
 pub mod contents;
 pub mod disk;
@@ -25,6 +26,7 @@ pub mod shape;
 pub mod time;
 pub mod zoo;
 
+pub use budget::Budget;
 pub use bytes::Bytes;
 pub use codec::{Reader, Writer};
 pub use draw::Draws;
@@ -50,4 +52,4 @@ pub const FORMATS: std::ops::RangeInclusive<u16> = 7..=FORMAT;
 
 /// The newest version of the protocol between nodes that this build knows. Every greeting and every frame contains the
 /// version that the cluster has agreed on (`plait_store::versions`). It is independent of [`FORMAT`].
-pub const PROTOCOL: u16 = 8;
+pub const PROTOCOL: u16 = 9;

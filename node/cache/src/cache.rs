@@ -60,6 +60,8 @@ pub struct Cache {
     lead: Option<Lead>,
     /// Maximum size of the changes in one batch, in bytes.
     pub batch_bytes_max: usize,
+    /// At most [`OPEN_BYTES_MAX`].
+    pub(crate) open_bytes_max: usize,
     /// Number of the current wave, the group that collects new changes. Wave numbers only increase while the
     /// process runs.
     wave: u64,
@@ -146,6 +148,7 @@ impl Cache {
             under_way: None,
             lead: None,
             batch_bytes_max: 64 << 10,
+            open_bytes_max: OPEN_BYTES_MAX,
             wave: 1,
             settled: 0,
             barrier: 0,
@@ -231,7 +234,7 @@ impl Cache {
 
     /// True if the uncommitted changes are too large.
     pub fn is_full(&self) -> bool {
-        self.lead.as_ref().is_some_and(|lead| lead.open_bytes + lead.effects.0.len() >= OPEN_BYTES_MAX)
+        self.lead.as_ref().is_some_and(|lead| lead.open_bytes + lead.effects.0.len() >= self.open_bytes_max)
     }
 
     pub fn take_news(&mut self) -> News {

@@ -65,6 +65,10 @@ pub struct Client {
     pub(crate) last_write: u64,
     /// Size in bytes of the answers passed on for sending. Reset when the client has read all its answers.
     pub(crate) unread: usize,
+    /// The most that an answer may take in this turn.
+    pub(crate) spare_bytes: u64,
+    /// The memory of its subscriptions and watched keys, at the most.
+    pub(crate) listed_bytes: u64,
     /// True while the client must read its answers before its next command can run.
     pub(crate) must_read: bool,
     /// The keys that the client watches with `WATCH`.
@@ -112,6 +116,8 @@ pub(crate) enum Replies {
 /// Commands between `MULTI` and `EXEC`.
 #[derive(Debug, Default)]
 pub(crate) struct Queued {
+    /// The size of the changes that the commands will make, about.
+    pub change_bytes: u64,
     pub commands: VecDeque<Pipeline>,
     /// Approximate memory use of the commands, in bytes.
     pub bytes: usize,
@@ -176,6 +182,8 @@ impl Client {
             waits_until: None,
             earlier_entry: Index::ZERO,
             out: Reply::default(),
+            spare_bytes: u64::MAX,
+            listed_bytes: 0,
             depends_on: 0,
             input: Pipeline::default(),
             busy: false,
@@ -273,7 +281,7 @@ impl Client {
 
     /// True if the client has too many unread answers. It must read them before its next command runs.
     pub(crate) fn has_much_to_read(&self) -> bool {
-        self.unread + self.out.bytes.len() >= UNREAD_BYTES_MAX
+        (self.unread + self.out.bytes.len()) as u64 >= self.spare_bytes.min(UNREAD_BYTES_MAX as u64)
     }
 
     /// Keeps the command's answer, which begins at offset `start` in `out`, unless the client has turned replies
@@ -297,7 +305,11 @@ impl Client {
             tracks.caching = false;
         }
         // If messages arrived while the command ran, they are sent after the command's answer.
+        let is_whole = !out.is_too_large();
         out.bytes.extend_from_slice(&self.out.bytes);
+        if is_whole {
+            out.allow(u64::MAX);
+        }
         self.out = out;
     }
 

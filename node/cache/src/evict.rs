@@ -1,9 +1,11 @@
-//! Eviction: removes keys when memory use exceeds `maxmemory`.
+//! Eviction: removes keys when memory use exceeds `maxmemory`, or the cache's share of the node's budget.
 //!
 //! The primary chooses the keys, and their removal is replicated like any other change. The primary samples a
 //! few random keys at a time and remembers the best candidates. This gives nearly the same result as sorting
 //! all keys.
 //! Invariant: a `quorum` database loses no key unless somebody has set `maxmemory-policy`.
+
+use crate::fail::{Fail, OUT_OF_MEMORY};
 
 use crate::cache::Cache;
 use crate::change::Change;
@@ -113,22 +115,53 @@ impl Server {
         EMPTY_BYTES + cache.keyspace().bytes_with_settings() as u64
     }
 
+    /// The memory that the keys may take: `maxmemory`, unless the node's budget allows less. 0: no bound.
+    pub fn memory_bound(&self) -> u64 {
+        match (self.config.maxmemory, self.budget.cache_bytes_max()) {
+            (maxmemory, u64::MAX) => maxmemory,
+            (0, share) => share,
+            (maxmemory, share) => maxmemory.min(share),
+        }
+    }
+
+    /// Evicts for `maxmemory` before a command. Returns false if commands that need memory must be refused.
+    pub(crate) fn has_room(&mut self, cache: &mut Cache, now: u64) -> bool {
+        self.make_room(cache, now, self.config.maxmemory)
+            && (self.used_after_eviction <= self.budget.cache_bytes_max() || !self.is_out_of_memory(cache))
+    }
+
+    /// Evicts for the budget, if the last command has added something. So the keys of a cluster that had more room stay
+    /// until then.
+    pub(crate) fn keep_to_share(&mut self, cache: &mut Cache, now: u64) {
+        let share = self.budget.cache_bytes_max();
+        if Server::used_memory(cache) > share.max(self.used_after_eviction) {
+            self.make_room(cache, now, share);
+        }
+    }
+
+    /// The error for a command that needs memory while the cache is full.
+    pub(crate) fn out_of_memory(&self) -> Fail {
+        if self.memory_bound() == self.config.maxmemory {
+            return OUT_OF_MEMORY;
+        }
+        Fail::from(format!(
+            "{} The budget of the node leaves {} MiB for keys. Delete keys, or raise host.memory_bytes_max",
+            OUT_OF_MEMORY.0,
+            self.memory_bound() >> 20
+        ))
+    }
+
     /// True if more than `maxmemory` is used and no key may be evicted. Commands that need memory are then refused.
     pub fn is_out_of_memory(&self, cache: &Cache) -> bool {
         let Eviction { order, only_expiring, .. } = self.config.eviction;
         let evictable = |db: &Db| if only_expiring { db.expiring().0 } else { db.len() };
-        self.config.maxmemory > 0
-            && Server::used_memory(cache) > self.config.maxmemory
+        (1..Server::used_memory(cache)).contains(&self.memory_bound())
             && (order == Order::Never || self.evictable().all(|db| evictable(cache.keyspace().db(db)) == 0))
     }
 
-    /// Evicts keys until no more than `maxmemory` is used. Returns false if there is nothing left to evict.
-    pub(crate) fn make_room(&mut self, cache: &mut Cache, now: u64) -> bool {
-        let bound = self.config.maxmemory;
-        if bound == 0 {
-            self.used_after_eviction = u64::MAX;
-            return true;
-        }
+    /// Evicts keys until no more than `bound` is used; 0: no bound. Returns false if there is nothing left to evict.
+    pub(crate) fn make_room(&mut self, cache: &mut Cache, now: u64, bound: u64) -> bool {
+        let bound = if bound == 0 { u64::MAX } else { bound };
         for evicted in 0.. {
             let used = Server::used_memory(cache);
             if used <= bound || evicted >= EVICTED_MAX && used <= self.used_after_eviction {

@@ -43,6 +43,8 @@ const CHECK_STEPS: u32 = 500;
 const STACK_BYTES: usize = 16 << 20;
 /// Memory that all scripts together may use.
 const MEMORY_BYTES_MAX: usize = 1 << 30;
+/// A script may take so much however full the node is, because Lua collects its garbage late.
+const SPARE_BYTES_MIN: usize = 4 << 20;
 /// Above this memory use, garbage is collected as soon as a script ends. By itself, Lua would wait until the
 /// memory use has doubled.
 const GARBAGE_BYTES_MAX: usize = 64 << 20;
@@ -216,8 +218,15 @@ impl<'a> World<'a> {
 
     fn work(&self, job: Job) -> Result<Done> {
         self.set_hook(if let Job::Run(run) = &job { run.stopwatch } else { || Mono(0) })?;
+        let before = self.lua.used_memory();
+        let spare = if let Job::Run(run) = &job { run.spare_bytes } else { u64::MAX };
+        let spare = spare.clamp(SPARE_BYTES_MIN as u64, MEMORY_BYTES_MAX as u64) as usize;
+        self.lua.set_app_data(call::Spare(spare));
+        self.lua.set_memory_limit((before + spare).min(MEMORY_BYTES_MAX))?;
         let done = self.begin(&job);
-        if self.lua.used_memory() > GARBAGE_BYTES_MAX {
+        self.lua.set_memory_limit(MEMORY_BYTES_MAX)?;
+        let used = self.lua.used_memory();
+        if used > GARBAGE_BYTES_MAX || used > before + spare / 8 {
             self.lua.gc_collect()?;
         }
         // If the server has stopped the script, report the server's reason instead of the script's own error.
@@ -266,7 +275,8 @@ impl<'a> World<'a> {
             }
         };
         if ok {
-            let out = Reply::new(run.three);
+            let mut out = Reply::new(run.three);
+            out.allow(run.spare_bytes);
             let mut writer =
                 Writer { names: &self.host.names, out, three: self.three.get(), errors: Vec::new() };
             writer.value(&value, 0)?;

@@ -4,6 +4,7 @@
 
 mod access;
 mod clock;
+mod memory;
 mod moving;
 mod pause;
 pub(crate) mod push;
@@ -20,13 +21,13 @@ pub use replies::{End, Sent, Then};
 
 use crate::args::{Args, Pipeline, is};
 use crate::batch::Message;
-use crate::cache::Cache;
+use crate::cache::{Cache, OPEN_BYTES_MAX};
 use crate::client::{Client, Door};
 use crate::command::{Cx, Row, flag};
 use crate::config::Config;
 use crate::evict::Candidate;
 use crate::facts::Facts;
-use crate::fail::{Done, Fail, NOT_LOGGED_IN, OUT_OF_MEMORY};
+use crate::fail::{Done, Fail, NOT_LOGGED_IN};
 use crate::keyspace::DATABASES;
 use crate::measure::{Caller, Measures};
 use crate::table;
@@ -35,13 +36,15 @@ use crate::users::{Context, DEFAULT, Users};
 use crate::value::Blob;
 use crate::zoo::{self, Bug};
 use clock::Clock;
-use plait_base::{Draws, Index, Mono, Now};
+use plait_base::{Budget, Draws, Index, Mono, Now};
 use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Space that is reserved for each answer of a pipeline, in bytes.
 const SHORT_ANSWER_BYTES: usize = 16;
+/// The uncommitted changes may have one such part of the cluster's lowest budget.
+const OPEN_PARTS: u64 = 64;
 
 /// Role of this node in the cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -105,6 +108,8 @@ pub struct Server {
     pub stats: Stats,
     pub measures: Measures,
     pub facts: Facts,
+    /// The budget of the node's memory.
+    pub budget: Budget,
     /// For each follower, the last log entry on its disk; `None` if the follower does not answer.
     pub followers: [Option<Index>; 2],
     /// True if a client has requested a new primary with `FAILOVER`. The caller resets this flag.
@@ -152,6 +157,7 @@ impl Server {
             stats: Stats::default(),
             measures: Measures::default(),
             facts: Facts::default(),
+            budget: Budget::default(),
             followers: [None; 2],
             wants_failover: false,
             role: Role::Replica,
@@ -237,6 +243,7 @@ impl Server {
     pub fn needs_ticks(&self, cache: &Cache) -> bool {
         !self.ready.is_empty()
             || self.is_paused()
+            || self.has_waiting_writers()
             || self.config.maxmemory > 0 && Server::used_memory(cache) > self.config.maxmemory
             || (0..DATABASES).any(|db| cache.keyspace().db(db).expiring().0 > 0)
     }
@@ -287,6 +294,7 @@ impl Server {
         self.measures.rate.note(now.mono, self.stats.commands);
         self.stats.peak = self.stats.peak.max(Server::used_memory(cache));
         self.refresh(cache);
+        cache.open_bytes_max = self.budget.part(OPEN_PARTS).min(OPEN_BYTES_MAX as u64) as usize;
         let own_time = self.clock.read(now, cache.time());
         let time =
             if role == Role::Primary || zoo::on(Bug::ExpiryByOwnClock) { own_time } else { cache.time() };
@@ -306,7 +314,7 @@ impl Server {
         }
         if role == Role::Primary && !self.is_paused() {
             self.expire_keys(cache, time, budget);
-            self.make_room(cache, time);
+            self.make_room(cache, time, self.config.maxmemory);
         }
         if role == Role::Replica {
             // The log has changed keys, so blocked commands may continue.
@@ -330,6 +338,7 @@ impl Server {
     fn run_client(&mut self, cache: &mut Cache, client: &mut Client, time: u64, budget: &mut u32) {
         let role = client.role();
         let mut input = std::mem::take(&mut client.input);
+        client.spare_bytes = self.spare_bytes();
         client.out.bytes.reserve(input.left().min(*budget as usize) * SHORT_ANSWER_BYTES);
         while *budget > 0
             && client.blocked.is_none()
@@ -389,7 +398,8 @@ impl Server {
     fn run_command(&mut self, cache: &mut Cache, client: &mut Client, role: Role, now: u64, args: Args) {
         self.stats.commands += 1;
         cache.keyspace.changed.by = 0;
-        self.is_full = role == Role::Primary && !self.is_paused() && !self.make_room(cache, now);
+        self.is_full = role == Role::Primary && !self.is_paused() && !self.has_room(cache, now);
+        let gathered = cache.gathered_bytes();
         if client.woken_by.is_none() {
             // A client must receive the invalidation for an evicted key before its next answer.
             self.invalidate(cache, Some(client));
@@ -398,6 +408,7 @@ impl Server {
         let three = client.out.three;
         let mut out = std::mem::replace(&mut client.out, Reply::new(three));
         let start = out.bytes.len();
+        out.allow(client.spare_bytes);
         let mut refused = true;
         let result = self.admit(client, role, args).and_then(|row| {
             client.last_command = Some(row);
@@ -429,6 +440,10 @@ impl Server {
             self.fail(&fail, &mut out, start);
         }
         client.end_command(args, out, start);
+        if cache.gathered_bytes() > gathered && !self.is_paused() {
+            cache.keyspace.changed.by = 0;
+            self.keep_to_share(cache, now);
+        }
     }
 
     /// Runs a command that has passed the checks in `admit`, and measures its duration.
@@ -437,7 +452,14 @@ impl Server {
         cx.before_command(row, args);
         let begin = (cx.server.measures.stopwatch)();
         let start = out.bytes.len();
-        let done = (row.run)(cx, args, out);
+        let mut done = cx.admit_memory(row, args).and_then(|()| (row.run)(cx, args, out));
+        if out.is_too_large()
+            && row.has(flag::READ)
+            && !row.has(flag::WRITE)
+            && cx.client.context == Context::Toplevel
+        {
+            done = Err(cx.server.no_memory("The answer", "Ask for less at once"));
+        }
         let has_failed = done.is_err() || out.bytes.get(start) == Some(&b'-');
         cx.flags = outer;
         if !row.has(flag::WHILE_BUSY) {
@@ -473,7 +495,11 @@ impl Server {
     /// Replaces a command's output with its error.
     pub(crate) fn fail(&mut self, fail: &Fail, out: &mut Reply, start: usize) {
         self.count_error(fail.0.split(' ').next().unwrap_or_default());
+        let was_too_large = out.is_too_large();
         out.bytes.truncate(start);
+        if was_too_large {
+            out.bytes.shrink_to_fit();
+        }
         out.error(fail.0.as_bytes());
     }
 
@@ -516,7 +542,7 @@ impl Server {
             self.check_writes(role)?;
         }
         if row.has(flag::GROWS) && self.is_full {
-            return Err(OUT_OF_MEMORY);
+            return Err(self.out_of_memory());
         }
         Ok(row)
     }

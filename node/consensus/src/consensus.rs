@@ -200,6 +200,10 @@ impl Consensus {
         fn term_at(&self, index: Index) -> Option<Term>;
         /// Size of all entries in the log, in bytes.
         fn log_bytes(&self) -> u64;
+        /// Size of the entries after `index`, in bytes.
+        fn log_bytes_after(&self, index: Index) -> u64;
+        /// The memory that the log takes, in bytes.
+        fn log_memory_bytes(&self) -> u64;
         /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never
         /// decreases.
         fn log_appended_bytes(&self) -> u64;

@@ -34,12 +34,15 @@ pub(crate) struct Prepared {
 struct Stored {
     term: Term,
     location: Location,
+    /// The size of the log up to the end of this entry, with all entries that were cut.
+    end: u64,
 }
 
 #[derive(Debug)]
 struct Recent {
     entry: Entry,
     location: Location,
+    end: u64,
 }
 
 #[derive(Debug)]
@@ -52,7 +55,8 @@ pub(crate) struct Log {
     stored: VecDeque<Stored>,
     recent: VecDeque<Recent>,
     recent_bytes: u64,
-    stored_bytes: u64,
+    /// The `end` of the last entry that was cut.
+    base_end: u64,
     /// The entries up to this index leave memory at this time.
     aging: (Index, Mono),
     /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never
@@ -111,7 +115,7 @@ impl Log {
             stored: VecDeque::new(),
             recent: VecDeque::new(),
             recent_bytes: 0,
-            stored_bytes: 0,
+            base_end: 0,
             aging: (Index::ZERO, Mono(0)),
             appended_bytes: 0,
             unreadable: Index::ZERO,
@@ -137,7 +141,25 @@ impl Log {
 
     /// Size of all entries in bytes, in memory or not.
     pub fn bytes(&self) -> u64 {
-        self.stored_bytes + self.recent_bytes
+        self.bytes_after(self.base.0)
+    }
+
+    /// Size of the entries after `index`, in bytes.
+    pub fn bytes_after(&self, index: Index) -> u64 {
+        self.end_of(self.last()) - self.end_of(index.min(self.last()))
+    }
+
+    pub fn memory_bytes(&self) -> u64 {
+        self.recent_bytes
+            + (self.recent.len() * size_of::<Recent>() + self.stored.len() * size_of::<Stored>()) as u64
+    }
+
+    fn end_of(&self, index: Index) -> u64 {
+        let Some(at) = index.0.checked_sub(self.first().0) else { return self.base_end };
+        match self.stored.get(at as usize) {
+            Some(stored) => stored.end,
+            None => self.recent[at as usize - self.stored.len()].end,
+        }
     }
 
     pub fn appended_bytes(&self) -> u64 {
@@ -186,7 +208,8 @@ impl Log {
         for (entry, location) in entries.iter().zip(locations) {
             self.recent_bytes += size(entry);
             self.appended_bytes += size(entry);
-            self.recent.push_back(Recent { entry: entry.clone(), location: *location });
+            let end = self.end_of(self.last()) + size(entry);
+            self.recent.push_back(Recent { entry: entry.clone(), location: *location, end });
         }
     }
 
@@ -194,9 +217,10 @@ impl Log {
     pub fn cut(&mut self, below: Index) {
         while self.first() < below {
             if let Some(gone) = self.stored.pop_front() {
-                self.stored_bytes -= gone.location.entry_bytes() + ENTRY_OVERHEAD_BYTES;
+                self.base_end = gone.end;
                 self.base = (self.first(), gone.term);
-            } else if let Some(Recent { entry, .. }) = self.recent.pop_front() {
+            } else if let Some(Recent { entry, end, .. }) = self.recent.pop_front() {
+                self.base_end = end;
                 self.recent_bytes -= size(&entry);
                 self.base = (Index(entry.index), Term(entry.term));
             } else {
@@ -214,12 +238,11 @@ impl Log {
     /// above `settled` stay in memory, because they are not yet both applied and on this node's disk.
     pub fn release(&mut self, bytes_max: u64, settled: Index) {
         while self.recent_bytes > bytes_max
-            && let Some(Recent { entry, location }) =
+            && let Some(Recent { entry, location, end }) =
                 self.recent.pop_front_if(|recent| recent.entry.index <= settled.0)
         {
             self.recent_bytes -= size(&entry);
-            self.stored_bytes += size(&entry);
-            self.stored.push_back(Stored { term: Term(entry.term), location });
+            self.stored.push_back(Stored { term: Term(entry.term), location, end });
         }
     }
 

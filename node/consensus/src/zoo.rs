@@ -98,4 +98,6 @@ plait_base::planted_bugs! {
     OldTailKept,
     /// A probe is confirmed once its node may read, without a new entry in the log.
     ProbeSkipsLog,
+    /// Writers wait for the checkpoints of their own node only, so the log of a slower node outgrows its bound.
+    LagNotTold,
 }

@@ -89,7 +89,7 @@ impl Tree {
                 let bounds = self.shown.bounds;
                 Ok(Answer::Space(Space {
                     files: self.shown.files,
-                    files_max: bounds.files,
+                    files_max: bounds.files.min(self.shown.files + self.files_that_fit()),
                     bytes: self.shown.bytes,
                     bytes_max: bounds.bytes,
                 }))

@@ -13,6 +13,7 @@ mod content;
 mod export;
 mod kernel;
 mod locks;
+mod memory;
 mod merge;
 mod names;
 pub mod op;

@@ -164,6 +164,8 @@ pub struct Tree {
     pub(crate) coming: News,
     /// Log entries with contents that are not durable in the chunk store yet.
     pub(crate) unkept: VecDeque<Index>,
+    /// The memory that the tree may take. It decides no verdict: a node refuses its own clients by it.
+    pub memory_bytes_max: u64,
 }
 
 impl Default for Tree {
@@ -199,6 +201,7 @@ impl Tree {
             news: News::default(),
             coming: News::default(),
             unkept: VecDeque::new(),
+            memory_bytes_max: u64::MAX,
         };
         tree.make_first();
         tree.publish_now();

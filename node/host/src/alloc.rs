@@ -9,6 +9,9 @@
 //! requests an alignment only if the default is not enough.
 #![allow(unsafe_code)]
 
+use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering::Relaxed};
+mod arena;
+
 use libmimalloc_sys as mi;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -36,8 +39,43 @@ const KEPT: c_int = 3 << 19;
 /// `PR_THP_DISABLE_EXCEPT_ADVISED` in `linux/prctl.h`, since Linux 6.18.
 const EXCEPT_ADVISED: usize = 1 << 1;
 
+/// Under `ulimit`, this is the bound instead, and the C library maps all blocks above it. So each gives its space back.
+const LARGE_UNDER_LIMIT: usize = 80 << 10;
+/// The working thread adds its blocks to [`ALLOCATED`] once they amount to this size.
+const UNTOLD_MAX: isize = 64 << 10;
+
+/// The bytes of all blocks.
+static ALLOCATED: AtomicIsize = AtomicIsize::new(0);
+/// What [`SMALL_BELOW`] is on the working thread.
+static WORKING_BELOW: AtomicUsize = AtomicUsize::new(LARGE);
+
 thread_local! {
-    static IS_WORKING_THREAD: Cell<bool> = const { Cell::new(false) };
+    /// This thread's blocks below this size come from mimalloc. It is 0 except on the working thread.
+    static SMALL_BELOW: Cell<usize> = const { Cell::new(0) };
+    static UNTOLD: Cell<isize> = const { Cell::new(0) };
+}
+
+/// The bytes that the process has allocated and not freed, with each block's overhead.
+pub fn allocated() -> u64 {
+    ALLOCATED.load(Relaxed).max(0) as u64
+}
+
+/// The size of a block with its header and its rounding.
+#[inline]
+fn weight(size: usize) -> isize {
+    (size + 8).next_multiple_of(ALIGNED) as isize
+}
+
+/// Counts a change of the allocated bytes. Small blocks are many, so the working thread adds them up first.
+#[inline]
+fn count(bytes: isize) {
+    let untold = UNTOLD.get() + bytes;
+    if untold.abs() < UNTOLD_MAX && SMALL_BELOW.get() > 0 {
+        UNTOLD.set(untold);
+    } else {
+        UNTOLD.set(0);
+        ALLOCATED.fetch_add(untold, Relaxed);
+    }
 }
 
 // Declared in mimalloc's `mimalloc.h`. They read through no pointer, and may be called on any thread.
@@ -54,13 +92,13 @@ fn plain(size: usize, align: usize) -> bool {
 /// True if a new block comes from mimalloc.
 #[inline]
 fn is_for_mimalloc(size: usize, align: usize) -> bool {
-    size < LARGE && align < PAGE && IS_WORKING_THREAD.get()
+    size < SMALL_BELOW.get() && align < PAGE
 }
 
 /// True if a block came from mimalloc.
 #[inline]
 fn is_from_mimalloc(block: *mut u8, layout: Layout) -> bool {
-    layout.size() < LARGE && mi_is_in_heap_region(block.cast())
+    layout.size() < LARGE_UNDER_LIMIT && mi_is_in_heap_region(block.cast())
 }
 
 /// Returns the block. If there is none, ends the process with a code that names the cause; Rust itself would abort.
@@ -92,11 +130,12 @@ fn advised(block: *mut u8, size: usize) -> *mut u8 {
 
 // SAFETY: each function passes its arguments to a function with the same meaning. That keeps the contract of
 // `GlobalAlloc`: a block of the requested size and alignment (see `plain`), or the end of the process. mimalloc can
-// free and move a block without knowing how it was allocated. Its blocks are below `LARGE`, and it knows their addresses.
+// free and move a block without knowing how it was allocated. Its blocks are below `LARGE_UNDER_LIMIT`, and it knows their addresses.
 unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
+        count(weight(size));
         if !is_for_mimalloc(size, align) {
             // SAFETY: the caller keeps the same contract.
             return advised(unsafe { System.alloc(layout) }, size);
@@ -112,6 +151,7 @@ unsafe impl GlobalAlloc for Allocator {
     #[inline]
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
         let (size, align) = (layout.size(), layout.align());
+        count(weight(size));
         if !is_for_mimalloc(size, align) {
             // SAFETY: the caller keeps the same contract.
             return advised(unsafe { System.alloc_zeroed(layout) }, size);
@@ -126,6 +166,7 @@ unsafe impl GlobalAlloc for Allocator {
     // SAFETY: a block goes back to the allocator that has made it.
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        count(-weight(layout.size()));
         // SAFETY: the caller got the block from this allocator and does not use it any more.
         unsafe {
             if is_from_mimalloc(block, layout) {
@@ -142,11 +183,15 @@ unsafe impl GlobalAlloc for Allocator {
         let align = layout.align();
         match (is_from_mimalloc(block, layout), is_for_mimalloc(size, align)) {
             // SAFETY: the C library owns the block, and the caller keeps the same contract.
-            (false, false) => advised(unsafe { System.realloc(block, layout, size) }, size),
+            (false, false) => unsafe {
+                count(weight(size) - weight(layout.size()));
+                advised(System.realloc(block, layout, size), size)
+            },
             // SAFETY: mimalloc owns the block.
-            (true, true) if plain(size, align) => {
-                granted(unsafe { mi::mi_realloc(block.cast(), size) }.cast())
-            }
+            (true, true) if plain(size, align) => unsafe {
+                count(weight(size) - weight(layout.size()));
+                granted(mi::mi_realloc(block.cast(), size).cast())
+            },
             // SAFETY: the caller promises that the new layout is valid. The copy fits into both blocks.
             _ => unsafe {
                 let moved = self.alloc(Layout::from_size_align_unchecked(size, align));
@@ -168,40 +213,57 @@ pub fn configure() {
             libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
         }
     }
-    // mimalloc asks for huge pages in a range that it reserves by itself.
-    if !has_limit() {
-        mi_reserve_os_memory(ARENA, true, false);
+    match (limit(libc::RLIMIT_AS), limit(libc::RLIMIT_DATA)) {
+        // mimalloc asks for huge pages in a range that it reserves by itself.
+        (None, None) => _ = mi_reserve_os_memory(ARENA, true, false),
+        (None, Some(bytes)) if arena::reserve(bytes) => WORKING_BELOW.store(LARGE_UNDER_LIMIT, Relaxed),
+        // `ulimit -v` counts mimalloc's whole range as used, so the C library then serves alone.
+        _ => WORKING_BELOW.store(0, Relaxed),
     }
     // The mount's 16 MiB buffer is mapped, so only its used pages count.
     #[cfg(target_env = "gnu")]
     // SAFETY: the calls take only integers.
     unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, 8 << 20);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, if has_limit() { LARGE_UNDER_LIMIT as c_int } else { 8 << 20 });
+        // Each heap would keep the most that its threads have ever needed.
+        if has_limit() {
+            libc::mallopt(libc::M_ARENA_MAX, 1);
+        }
         libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
     }
 }
 
 /// Gives the calling thread its small blocks from mimalloc. The thread must call [`release`] now and then.
 pub fn mark_working_thread() {
-    IS_WORKING_THREAD.set(!has_limit());
+    SMALL_BELOW.set(WORKING_BELOW.load(Relaxed));
 }
 
-/// True under `ulimit -d` or `ulimit -v`. These count mimalloc's whole range as used, so the C library then serves alone.
-fn has_limit() -> bool {
-    [libc::RLIMIT_DATA, libc::RLIMIT_AS].into_iter().any(|resource| {
-        let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
-        // SAFETY: the call writes only to `limit`.
-        unsafe { libc::getrlimit(resource, &raw mut limit) };
-        limit.rlim_cur != libc::RLIM_INFINITY
-    })
+/// True under `ulimit -d` or `ulimit -v`.
+pub(crate) fn has_limit() -> bool {
+    limit(libc::RLIMIT_DATA).or(limit(libc::RLIMIT_AS)).is_some()
+}
+
+/// A limit of `ulimit`, in bytes. The type of `resource` differs between C libraries.
+fn limit(resource: impl TryInto<c_int>) -> Option<u64> {
+    let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
+    // SAFETY: the call writes only to `limit`.
+    unsafe { libc::getrlimit(resource.try_into().ok()? as _, &raw mut limit) };
+    (limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur)
+}
+
+/// Returns mimalloc's free pages to the system. Returns false, and does nothing, except on the working thread.
+pub(crate) fn release_small() -> bool {
+    let is_working_thread = SMALL_BELOW.get() > 0;
+    if is_working_thread {
+        mi_collect(true);
+    }
+    is_working_thread
 }
 
 /// Returns free memory to the system. It locks the heaps of other threads, so a thread with a low priority must not
 /// call it.
 pub fn release() {
-    if IS_WORKING_THREAD.get() {
-        mi_collect(true);
-    }
+    release_small();
     #[cfg(target_env = "gnu")]
     // SAFETY: the block is freed once and never used. The other calls take only integers.
     unsafe {
@@ -211,6 +273,7 @@ pub fn release() {
         libc::free(std::hint::black_box(libc::malloc(64 << 10)));
         libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
     }
+    crate::gauge::forget();
 }
 
 #[cfg(test)]
@@ -271,7 +334,7 @@ mod tests {
             [(false, 24), (true, 100), (true, 200), (false, 300), (false, HUGE), (true, 50)]
         {
             let step = move || {
-                IS_WORKING_THREAD.set(is_working);
+                SMALL_BELOW.set(if is_working { LARGE } else { 0 });
                 // SAFETY: one thread at a time has the block, whose first byte is written before it is read.
                 unsafe {
                     let block = match address {

@@ -1,48 +1,49 @@
-//! Decides how much memory this node offers to the SQL store, unless `sql.memory_bytes_max` says it.
+//! Finds the budget for this node's memory, unless `host.memory_bytes_max` says it.
 //!
-//! The node's share is the machine's memory, or its control group's, divided among the nodes that run there. The
-//! limits of `ulimit` may lower it. The store gets two fifths of what is left after [`OTHER_BYTES`], because an ALTER
-//! copies a table, and because older versions of rows are not counted.
+//! The budget is the machine's memory, or its control group's, divided among the nodes that run there. The limits of
+//! `ulimit` may lower it.
 
 use crate::config::Config;
+use plait_base::Budget;
 use plait_sql::Capacity;
 use std::path::Path;
 
-/// Memory for the log, the queues, the checkpoints and the threads.
-const OTHER_BYTES: u64 = 192 << 20;
-/// Address space that the threads' heaps reserve without using it.
-const HEAP_SPACE_BYTES: u64 = 1 << 30;
-/// The store gets at least this much.
-const LEAST_BYTES: u64 = 4 << 20;
+/// Address space that is no data: the program's code, and ranges that are only reserved.
+const CODE_BYTES: u64 = 128 << 20;
+/// The least budget, whatever the limits say.
+const LEAST_BYTES: u64 = 64 << 20;
 
-pub fn of(config: &Config) -> Capacity {
-    match config.sql.memory_bytes_max {
-        Some(0) => Capacity::UNLIMITED,
-        Some(bytes) => Capacity { bytes, is_chosen: true },
-        None => {
-            let neighbours = if config.listen.peers.starts_with("https:") { 1 } else { config.nodes as u64 };
-            let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
-            Capacity { bytes: derived(read, neighbours), is_chosen: false }
-        }
+pub fn budget(config: &Config) -> Budget {
+    let neighbours = if config.listen.peers.starts_with("https:") { 1 } else { config.nodes as u64 };
+    let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
+    match config.host.memory_bytes_max.or_else(|| derived(read, neighbours)) {
+        None | Some(0) => Budget::default(),
+        Some(bytes) => Budget::new(bytes.max(LEAST_BYTES), config.cache.memory_bytes_max, crate::gauge::read),
     }
 }
 
-/// The capacity on a machine with `neighbours` nodes, whose files `read` returns.
-fn derived(read: impl Fn(&Path) -> String, neighbours: u64) -> u64 {
+/// The memory that this node offers to the rows.
+pub fn of(config: &Config, budget: &Budget) -> Capacity {
+    match config.sql.memory_bytes_max {
+        Some(0) => Capacity::UNLIMITED,
+        Some(bytes) => Capacity { bytes, is_chosen: true },
+        None => Capacity { bytes: budget.rows_bytes_max(), is_chosen: false },
+    }
+}
+
+/// The budget on a machine with `neighbours` nodes, whose files `read` returns.
+fn derived(read: impl Fn(&Path) -> String, neighbours: u64) -> Option<u64> {
     let number = |path: &str, name: &str| {
         let text = read(Path::new(path));
         text.lines().find_map(|line| line.strip_prefix(name)?.split_whitespace().next()?.parse::<u64>().ok())
     };
     let machine = number("/proc/meminfo", "MemTotal:").map(|kib| kib << 10);
     let shared = machine.into_iter().chain(group_limit(&read)).map(|bytes| bytes / neighbours);
-    let own = [("Max data size", "VmData:", 0), ("Max address space", "VmSize:", HEAP_SPACE_BYTES)];
-    let own = own.into_iter().filter_map(|(limit, used, reserved)| {
-        let used = number("/proc/self/status", used).unwrap_or(0) << 10;
-        Some(number("/proc/self/limits", limit)?.saturating_sub(used + reserved))
-    });
-    let Some(share) = shared.chain(own).min() else { return u64::MAX };
-    let mebibytes = (share.saturating_sub(OTHER_BYTES) / 5 * 2) >> 20;
-    (mebibytes << 20).max(LEAST_BYTES)
+    let own = [("Max data size", 0), ("Max address space", CODE_BYTES)];
+    let own = own
+        .into_iter()
+        .filter_map(|(limit, code)| Some(number("/proc/self/limits", limit)?.saturating_sub(code)));
+    shared.chain(own).min().map(|bytes| bytes.max(LEAST_BYTES))
 }
 
 /// The lowest limit of this process's control group and of those above it, in version 1 or 2.
@@ -71,28 +72,25 @@ mod tests {
             let found = files.iter().chain(&machine).find(|(name, _)| Path::new(name) == path);
             found.map(|(_, text)| (*text).to_owned()).unwrap_or_default()
         };
-        derived(read, neighbours) >> 20
+        derived(read, neighbours).expect("the machine has memory") >> 20
     }
 
     #[test]
     fn the_lowest_limit_decides() {
-        assert_eq!((mebibytes(3, &[]), mebibytes(1, &[])), (1561, 4838));
+        assert_eq!((mebibytes(3, &[]), mebibytes(1, &[])), (4096, 12288));
         let group = [
             ("/proc/self/cgroup", "0::/user/shop\n"),
             ("/sys/fs/cgroup/user/shop/memory.max", "max\n"),
             ("/sys/fs/cgroup/user/memory.max", "3221225472\n"),
         ];
-        assert_eq!(mebibytes(3, &group), 332);
+        assert_eq!(mebibytes(3, &group), 1024);
         let container =
             [("/proc/self/cgroup", "4:memory:/a\n"), ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "1000")];
-        assert_eq!(mebibytes(3, &container), 4);
-        let ulimit = [
-            (
-                "/proc/self/limits",
-                "Max data size  304087040  unlimited  bytes\nMax address space  unlimited\n",
-            ),
-            ("/proc/self/status", "VmData:\t   10240 kB\n"),
-        ];
-        assert_eq!(mebibytes(3, &ulimit), 35);
+        assert_eq!(mebibytes(3, &container), 64);
+        let ulimit = [(
+            "/proc/self/limits",
+            "Max data size  304087040  unlimited  bytes\nMax address space  unlimited\n",
+        )];
+        assert_eq!(mebibytes(3, &ulimit), 290);
     }
 }

@@ -172,6 +172,8 @@ pub struct Sql {
 #[derive(Debug, Clone, PartialEq)]
 pub struct Host {
     pub cores: usize,
+    /// The budget for the node's memory; 0 means none. `None` derives it from the machine.
+    pub memory_bytes_max: Option<u64>,
     pub inbox_max: usize,
     pub wake_inputs_max: usize,
     pub disk_queue_bytes_max: u64,
@@ -208,6 +210,7 @@ impl Default for Host {
     fn default() -> Host {
         Host {
             cores: 0,
+            memory_bytes_max: None,
             inbox_max: 4096,
             wake_inputs_max: 4096,
             disk_queue_bytes_max: 64 << 20,

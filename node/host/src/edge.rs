@@ -55,3 +55,17 @@ pub fn serve<N: Net>(name: &str, shared: &Shared, door: Door<N>, tasks: &mut Joi
         other => unreachable!("the door `{other}` is in the table, and no file serves it"),
     }
 }
+
+/// Returns once the node needs the bytes back that a connection holds while its client neither reads nor sends.
+async fn watch_memory(budget: &plait_base::Budget, held: usize) -> std::io::Error {
+    const PATIENCE: std::time::Duration = std::time::Duration::from_millis(250);
+    loop {
+        tokio::time::sleep(PATIENCE).await;
+        if budget.must_end(held as u64) {
+            let why =
+                budget.refusal("A client that has stopped", "Read answers and send requests without a pause");
+            tracing::warn!("{why}");
+            return std::io::Error::new(std::io::ErrorKind::OutOfMemory, why);
+        }
+    }
+}

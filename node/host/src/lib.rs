@@ -21,6 +21,7 @@ pub mod edge;
 pub mod ended;
 pub mod events;
 pub mod exit;
+mod gauge;
 pub mod inbox;
 pub mod lines;
 mod metrics;

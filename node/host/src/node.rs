@@ -19,11 +19,11 @@ use crate::peers::{Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
 use crate::shim::Shim;
 use crate::task;
 use plait_base::Outlined;
-use plait_base::{Now, Slot};
+use plait_base::{Budget, Now, Slot};
 use plait_proto::admin::v1::admin_server::AdminServer;
 use plait_proto::doors;
 use plait_proto::peer::v1::peer_server::PeerServer;
-use plait_replica::{Boot, CacheMode, Lane, OpenError, Replica};
+use plait_replica::{Boot, CacheMode, Lane, OpenError, QUEUE_PARTS, Replica};
 use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
@@ -62,7 +62,8 @@ pub struct Queued {
 
 /// Creates a node's queues before the node exists, so that an early signal is not lost.
 pub fn doors(config: &Config) -> (Doors, Queued) {
-    let (doors, control, asked) = crate::inbox::doors(config.host.inbox_max);
+    let (mut doors, control, asked) = crate::inbox::doors(config.host.inbox_max);
+    doors.budget = crate::capacity::budget(config);
     (doors, Queued { control, asked })
 }
 
@@ -130,7 +131,7 @@ pub async fn run_with<N: Net>(
             Err(why) => return Exit::Environment(why),
         };
     let disks = (&*world.files, &*world.checkpoints, &*world.contents);
-    let mut replica = match open(&config, disks, (world.clock.now(), world.nonce)) {
+    let mut replica = match open(&config, disks, (world.clock.now(), world.nonce), &doors.budget) {
         Ok(replica) => replica,
         Err(exit) => return exit,
     };
@@ -141,9 +142,11 @@ pub async fn run_with<N: Net>(
 
     let shim = Shim::new(config.seed(), config.slot);
     let (presence, presence_news) = Presence::new(shim.cuts());
-    let lanes = Lane::ALL.map(|_| mpsc::channel(config.host.inbox_max));
+    let queued_bytes_max = doors.budget.part(QUEUE_PARTS);
+    let lanes = Lane::ALL.map(|lane| mpsc::channel(arrivals_max(&config, lane, queued_bytes_max)));
     let arrivals = lanes.each_ref().map(|(sender, _)| sender.clone());
-    let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, config.host.peer_queue_bytes_max));
+    let peer_bytes_max = queued_bytes_max.min(config.host.peer_queue_bytes_max as u64) as usize;
+    let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, peer_bytes_max));
     let queues = Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)));
     let lines = world.lines.clone();
     let mut events =
@@ -217,7 +220,7 @@ pub async fn run_with<N: Net>(
             asked: queued.asked,
         },
         wake_inputs_max: config.host.wake_inputs_max,
-        disk_queue_bytes_max: config.host.disk_queue_bytes_max,
+        disk_queue_bytes_max: config.host.disk_queue_bytes_max.min(queued_bytes_max),
         shutdown_timeout: config.host.shutdown_timeout,
         cache: config.cache.clone(),
         files_classic: config.files.classic,
@@ -232,6 +235,16 @@ pub async fn run_with<N: Net>(
     };
     shut_down(&doors, tasks).await;
     exit
+}
+
+/// The number of frames of a lane that may wait for the machine, so that they take about `bytes_max` at the most.
+fn arrivals_max(config: &Config, lane: Lane, bytes_max: u64) -> usize {
+    let frames = if lane == Lane::Bulk {
+        bytes_max / (config.limits.entry_bytes_max as u64 / 2).max(1)
+    } else {
+        u64::MAX
+    };
+    frames.clamp(1, config.host.inbox_max as u64) as usize
 }
 
 fn configure_cache(config: &Config, replica: &mut Replica) {
@@ -274,7 +287,7 @@ pub type Disks<'a> = (&'a dyn Files, &'a dyn Checkpoints, &'a dyn Contents);
 
 /// Reads a data directory as at startup, and returns the node without starting it. Changes nothing.
 pub fn examine(config: &Config, disks: Disks, now: Now) -> Result<Outlined<Replica>, Exit> {
-    open(config, disks, (now, 0))
+    open(config, disks, (now, 0), &Budget::default())
 }
 
 /// The newest versions that this program knows. A build with planted bugs can pretend to be the next release.
@@ -285,7 +298,7 @@ pub fn versions() -> plait_replica::Versions {
 
 /// Loads the node's state from disk. Unusable files are left unchanged. `at` is a pair: the current time, and
 /// a random number that differs at each start.
-fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Outlined<Replica>, Exit> {
+fn open(config: &Config, disks: Disks, at: (Now, u64), budget: &Budget) -> Result<Outlined<Replica>, Exit> {
     let (now, nonce) = at;
     let machine = plait_replica::Config {
         slot: config.slot,
@@ -300,7 +313,11 @@ fn open(config: &Config, disks: Disks, at: (Now, u64)) -> Result<Outlined<Replic
         cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
         versions: versions(),
-        limits: plait_replica::Limits { capacity: crate::capacity::of(config), ..config.scaled_limits() },
+        limits: plait_replica::Limits {
+            capacity: crate::capacity::of(config, budget),
+            budget: budget.clone(),
+            ..config.scaled_limits()
+        },
     };
     let (files, checkpoints, contents) = disks;
     let boot = Boot { now, disk: files.stored(), kv: checkpoints.stored(), contents: contents.stored() };

@@ -56,6 +56,11 @@ pub trait Backend: Send + Sync + 'static {
 
     /// The time on the node's monotonic clock.
     fn now(&self) -> Mono;
+
+    /// Returns whether the mount may hold so many written bytes that it has not sent yet.
+    fn may_gather(&self, _bytes: usize) -> bool {
+        true
+    }
 }
 
 /// How a tree is mounted.

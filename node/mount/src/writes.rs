@@ -104,7 +104,7 @@ impl Writes {
             drop(files);
             return then(Err(errno));
         }
-        let gather = gather && files.bytes <= ALL_BYTES_MAX;
+        let gather = gather && files.bytes <= ALL_BYTES_MAX && self.backend.may_gather(files.bytes);
         let done = files.edit(ino, |queue| {
             if !gather {
                 queue.push_write(Write { how, bytes: Bytes::copy_from_slice(bytes), then: Some(then) });

@@ -357,6 +357,7 @@ pub struct Limits {
     pub segment_bytes: u64,
     /// Maximum size of the log, in bytes, while it keeps entries for a lagging member. Entries are kept if the
     /// member was heard from in the last minute. Beyond this size, the member will need a snapshot. Default 256 MiB.
+    /// See also [`Limits::log_bound`].
     pub log_bytes_max: u64,
     /// The same for a member that is receiving a snapshot, or catching up after one. Beyond this size, it will need
     /// another snapshot. Default 2 GiB.
@@ -371,7 +372,7 @@ pub struct Limits {
     pub step_work_max: u32,
     pub sessions_max: usize,
     /// Limit on the total memory, in bytes, that this node's statements use to sort, group, join or change rows.
-    /// Default 256 MiB. A statement that would exceed the limit fails with error 1038.
+    /// Default 0: only the budget limits it. A statement that would exceed the limit fails with error 1038.
     pub held_bytes_max: u64,
     /// With more tombstones than this, the nodes agree which of them no transaction needs. Default 1,000.
     pub tombstones_kept: usize,
@@ -379,6 +380,8 @@ pub struct Limits {
     pub purge_interval: Duration,
     /// The memory that this node offers to the SQL store. The lowest offer of the nodes is the limit. Default: unlimited.
     pub capacity: plait_sql::Capacity,
+    /// The budget for this node's memory. Default: unlimited.
+    pub budget: plait_base::Budget,
     pub store: plait_sql::Settings,
 }
 
@@ -414,10 +417,11 @@ impl Default for Limits {
             chunk_bytes: 256 << 10,
             step_work_max: 1024,
             sessions_max: 4096,
-            held_bytes_max: 256 << 20,
+            held_bytes_max: 0,
             tombstones_kept: 1000,
             purge_interval: Duration::from_secs(1),
             capacity: plait_sql::Capacity::UNLIMITED,
+            budget: plait_base::Budget::default(),
             store: plait_sql::Settings::default(),
         }
     }
@@ -507,6 +511,24 @@ pub struct Status {
     pub files: FilesStatus,
 }
 
+/// A node's budget and the parts of its memory that [`Status`] lacks, in bytes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct MemoryStatus {
+    pub budget: u64,
+    /// All that the process has allocated.
+    pub used: u64,
+    /// True while that is more than requests may take it to.
+    pub is_short: bool,
+    pub old_versions: u64,
+    /// Transactions, the work of statements, temporary tables and variables.
+    pub sessions: u64,
+    /// The most for the cache's keys, whatever `maxmemory` says.
+    pub cache_share: u64,
+    pub files: u64,
+    pub files_max: u64,
+    pub log: u64,
+}
+
 /// Status of the shared files on one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FilesStatus {
@@ -555,6 +577,8 @@ pub struct CacheStatus {
     pub keys: u64,
     /// Approximate memory use of the keys and their values, in bytes.
     pub bytes: u64,
+    /// The bound that is in force for that; 0: none.
+    pub bytes_max: u64,
     pub clients: u64,
     /// Acknowledged writes to `async` databases that were lost since this node started.
     pub lost: u64,
@@ -640,9 +664,10 @@ impl Config {
             proposals_max: limits.proposals_max,
             entry_bytes_max: limits.entry_bytes_max,
             segment_bytes: limits.segment_bytes,
-            log_bytes_max: limits.log_bytes_max,
-            log_refill_bytes_max: limits.log_refill_bytes_max,
-            log_memory_bytes: limits.log_memory_bytes,
+            // A start holds the whole log in memory twice.
+            log_bytes_max: limits.log_bytes_max.min(limits.log_bound()),
+            log_refill_bytes_max: limits.log_refill_bytes_max.min(limits.budget.part(3)),
+            log_memory_bytes: limits.log_memory_bytes.min(limits.budget.part(crate::QUEUE_PARTS)),
         }
     }
 }

@@ -15,7 +15,7 @@ impl Replica {
     pub(crate) fn apply(&mut self, now: Now) {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
-        while budget > 0 && !self.comes_to_refused_entry() {
+        while budget > 0 && !self.comes_to_refused_entry() && !self.awaits_memory() {
             let (out, sessions, counters) = (&mut self.out, &self.sessions, &mut self.counters);
             let each = |store: &Store, outcome: Outcome<'_, Verdict>| {
                 note(me, store, &outcome, sessions, counters, out);

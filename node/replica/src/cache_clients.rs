@@ -8,14 +8,14 @@
 
 use crate::api::{CacheInput, CacheMode, CacheStatus, Output, Refusal, Reply, SessionId, Ticket};
 use crate::cache_room::CacheRoom;
-use crate::cache_share::Share;
+use crate::cache_share::{LARGE_WRITE_BYTES, Share};
 use crate::cache_step::{Arrival, CacheStep, Results, Terms, may_apply};
 use crate::event::Event;
 use crate::node::Replica;
 use crate::transfer::Message;
 use plait_base::Outlined;
 use plait_base::room::Checkpointed;
-use plait_base::{Index, Mono, Now, ProposalId, Room, Slot, Term};
+use plait_base::{Budget, Index, Mono, Now, ProposalId, Room, Slot, Term};
 use plait_cache::{Cache, Door, End, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -89,8 +89,9 @@ struct Reading {
 }
 
 impl CacheClients {
-    pub fn new(seed: u64, mode: CacheMode) -> CacheClients {
+    pub fn new(seed: u64, mode: CacheMode, budget: Budget) -> CacheClients {
         let mut server = Server::new(seed);
+        server.budget = budget;
         let given = match mode {
             CacheMode::Classic => server.config.give("repl-ack", "async"),
             CacheMode::Checked => server.config.give("enable-debug-command", "yes"),
@@ -379,10 +380,16 @@ impl Replica {
     /// follower has stored more of the log and a client waits for that.
     fn prepare_cache(&mut self, now: Now, may_serve: bool) -> bool {
         let role = if may_serve && !self.is_cache_late(now) { Role::Primary } else { Role::Replica };
+        let holds_all = self.holds_writers(now, Room::Cache);
         let clients = &mut self.cache_clients;
         let (Some(server), Some(cache)) = (&mut clients.server, &self.rooms.cache.state.home) else {
             return false;
         };
+        server.hold_writes(match role {
+            Role::Primary if holds_all => Some(0),
+            Role::Primary if clients.share.holds_large_writes(now.mono) => Some(LARGE_WRITE_BYTES),
+            _ => None,
+        });
         let applied = self.consensus.applied_in(Room::Cache);
         let ready = |reading: &mut Reading| reading.index.is_some_and(|index| index <= applied);
         for reading in clients.reading.extract_if(.., ready) {
@@ -455,6 +462,7 @@ impl Replica {
         clients.status = CacheStatus {
             clients: server.clients() as u64,
             lost: server.stats.lost,
+            bytes_max: server.memory_bound(),
             async_databases: server.config.async_databases(),
             out_of_memory: server.is_out_of_memory(&lent.cache),
             ..CacheStatus::default()

@@ -19,17 +19,24 @@ const BYTE: Duration = Duration::from_nanos(100);
 const SAVED_MAX: Duration = Duration::from_millis(100);
 /// Longest pause, even after a very large write.
 const PAUSE_MAX: Duration = Duration::from_millis(50);
+/// Writes from this size on also wait for the rest of their price, while the others go on.
+pub(crate) const LARGE_WRITE_BYTES: usize = 16 << 10;
 
 #[derive(Debug, Default)]
 pub(crate) struct Share {
     contested_until: Mono,
     /// The cache must pause until this time to stay within its rate limit. Charging work moves the time forward.
     paid_at: Mono,
+    /// The same for large writes. It counts only bytes, and has no bound.
+    bytes_paid_at: Mono,
 }
 
 impl Share {
     /// Notes that another room has committed an operation.
     pub fn contest(&mut self, now: Mono) {
+        if self.contested_until <= now {
+            self.bytes_paid_at = now - SAVED_MAX;
+        }
         self.contested_until = now + CONTESTED;
     }
 
@@ -42,7 +49,13 @@ impl Share {
         if now < self.contested_until {
             let price = COMMAND * commands + BYTE * bytes;
             self.paid_at = (self.paid_at.max(now - SAVED_MAX) + price).min(now + PAUSE_MAX);
+            self.bytes_paid_at = self.bytes_paid_at.max(now - SAVED_MAX) + BYTE * bytes;
         }
+    }
+
+    /// True if large writes must wait.
+    pub fn holds_large_writes(&self, now: Mono) -> bool {
+        now < self.bytes_paid_at.min(self.contested_until)
     }
 
     /// The end of the cache's pause; `None` if it may run commands now.
@@ -75,5 +88,18 @@ mod tests {
         assert_eq!(flood(false, 1000), 640_000);
         assert_eq!(flood(true, 0) / 1000, 110, "one second's commands, and those of the saved time");
         assert_eq!(flood(true, 1000) / 1000, 10);
+    }
+
+    #[test]
+    fn large_values_keep_to_the_rate_too() {
+        let (mut share, mut megabytes) = (Share::default(), 0);
+        for now in (1000..11_000).map(|millisecond| Mono(millisecond * 1_000_000)) {
+            share.contest(now);
+            if share.paused_until(now).is_none() && !share.holds_large_writes(now) {
+                share.charge(now, 1, 2_000_000);
+                megabytes += 2;
+            }
+        }
+        assert_eq!(megabytes, 102, "ten seconds at 10 MB each, and the saved time");
     }
 }

@@ -8,6 +8,7 @@
 mod run;
 
 use crate::event::Event;
+use crate::lag::INTERVALS;
 use crate::node::Replica;
 use crate::rooms::{Mark, Pinned};
 use plait_base::{Bytes, Index, Now, Room, Seqno, kv};
@@ -34,6 +35,8 @@ pub(crate) struct Checkpoints {
     /// location is rewritten from scratch.
     run: Option<Run>,
     pub wanted: bool,
+    /// True if the last checkpoint could not be written.
+    pub has_failed: bool,
     log_bytes_at_last: u64,
     /// Largest size of the cache since the last checkpoint. With its present size, FLUSHALL would start a
     /// checkpoint while the node is busy freeing the keys.
@@ -66,7 +69,7 @@ impl Checkpoints {
         self.places.iter().flatten().copied().max_by_key(|g| g.number)
     }
 
-    fn older(&self) -> Option<Generation> {
+    pub fn older(&self) -> Option<Generation> {
         match self.places {
             [Some(a), Some(b)] => Some(if a.number < b.number { a } else { b }),
             _ => None,
@@ -118,6 +121,10 @@ impl Checkpoints {
         self.run.as_ref().is_some_and(|run| !run.waiting && !run.finishing)
     }
 
+    pub fn is_running(&self) -> bool {
+        self.run.is_some()
+    }
+
     pub fn is_busy(&self) -> bool {
         self.run.is_some() || self.mark.is_some() || self.receiving.is_some()
     }
@@ -131,7 +138,7 @@ const ALONE_SOONER: u64 = 16;
 /// after [`LATER_MAX`] times [`Limits::checkpoint_log_bytes`](crate::Limits). A restart replays that part of
 /// the log.
 const STATES: u64 = 2;
-const LATER_MAX: u64 = 8;
+pub(crate) const LATER_MAX: u64 = 8;
 
 /// An idle node writes a checkpoint after this many ticks, and the second one after as many more. Then its log can be
 /// cut, and the rooms can forget what was removed. It does so if the log has at least 1/`IDLE_SHARE` of the size of
@@ -167,6 +174,10 @@ pub(crate) fn append_rows(generation: u64, rows: &[(Bytes, Option<Bytes>)], plai
 
 impl Replica {
     fn is_checkpoint_due(&mut self) -> bool {
+        if self.is_log_too_long() && !self.rooms.cache.state.is_inside_large_wave() {
+            self.checkpoints.settling = true;
+            return true;
+        }
         let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
         let alone = self.checkpoints.alone(self.consensus.first_index());
         if self.checkpoints.wanted || !alone && grown < self.config.limits.checkpoint_log_bytes {
@@ -179,8 +190,9 @@ impl Replica {
         // A checkpoint may have to rewrite the whole plain file, so wait until the log has grown by the size of that file.
         let peak = &mut self.checkpoints.plain_bytes_peak;
         *peak = self.rooms.plain_bytes().max(*peak);
-        let whole = (*peak).min(self.config.limits.log_bytes_max / 2);
-        grown >= bytes_max.max(whole) && !self.rooms.cache.state.is_inside_large_wave()
+        let whole = (*peak).min(self.config.limits.log_bytes_max / INTERVALS);
+        grown >= bytes_max.max(whole).min(self.config.limits.log_bound() / INTERVALS)
+            && !self.rooms.cache.state.is_inside_large_wave()
     }
 
     /// At a tick: asks for the checkpoints of an idle node, and for those that free the memory of a dropped table.
@@ -234,12 +246,12 @@ impl Replica {
             self.checkpoints.mark = None;
             self.begin_checkpoint(pinned);
         }
-        let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
+        let needed = self.needed_log_bytes();
         if let Some(op) = self
             .checkpoints
             .run
             .as_mut()
-            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, grown))
+            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, needed))
         {
             self.checkpoint(op);
         }
@@ -277,13 +289,13 @@ impl Replica {
         match answer {
             kv::Answer::Written { .. } => run.waiting = false,
             kv::Answer::Failed { generation, why } => {
-                self.checkpoints.run = None;
+                (self.checkpoints.run, self.checkpoints.has_failed) = (None, true);
                 self.event(Event::CheckpointFailed { generation, why });
                 self.take_up_offer(now);
             }
             kv::Answer::Done { generation } => {
                 let made = run.made;
-                self.checkpoints.run = None;
+                (self.checkpoints.run, self.checkpoints.has_failed) = (None, false);
                 self.checkpoints.done(made);
                 self.counters.checkpoints += 1;
                 self.event(Event::CheckpointDone { generation, seqno: made.seqno });

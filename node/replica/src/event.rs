@@ -138,6 +138,14 @@ pub enum Event {
         slot: Slot,
         epoch: BootEpoch,
     },
+    /// Writers of the cache and the files wait for this node's checkpoint. It can't cut so many bytes of its log yet.
+    CheckpointLags {
+        log_bytes: u64,
+    },
+    /// The node has ended a session, because its memory was short.
+    SessionEnded {
+        session: u64,
+    },
     /// This node uses other versions of the protocol or of the rules from now on, because all nodes know them.
     VersionsAgreed {
         protocol: u16,
@@ -227,6 +235,8 @@ impl Event {
             Event::LockFreed { .. } => "lock_freed",
             Event::LockGivenAway { .. } => "lock_given_away",
             Event::FilesReleased { .. } => "files_released",
+            Event::CheckpointLags { .. } => "checkpoint_lags",
+            Event::SessionEnded { .. } => "session_ended_for_memory",
             Event::VersionsAgreed { .. } => "versions_agreed",
             Event::Replayed { .. } => "replayed",
             Event::StatementPanicked { .. } => "statement_panicked",
@@ -297,6 +307,8 @@ impl Event {
             Event::LockFreed { name, earlier } => {
                 vec![("name", name.clone()), ("earlier", earlier.to_string())]
             }
+            Event::CheckpointLags { log_bytes } => vec![("log_bytes", log_bytes.to_string())],
+            Event::SessionEnded { session } => vec![("session", session.to_string())],
             Event::FilesReleased { slot, .. } => vec![("slot", slot.to_string())],
             Event::LockGivenAway { name, slot, .. } => {
                 vec![("name", name.clone()), ("slot", slot.to_string())]

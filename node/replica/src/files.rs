@@ -24,7 +24,7 @@ use plait_files::{
     Time, Tree,
 };
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// Maximum number of removed files that are reported as closed together.
@@ -39,6 +39,8 @@ pub(crate) struct FilesClients {
     changing: BTreeMap<ProposalId, Changing>,
     /// Queries that wait for a lease or a read index.
     asking: Vec<Asking>,
+    /// Changes that wait while a checkpoint lags, in their order.
+    held: VecDeque<(Ticket, Request)>,
     /// Requests that wait for a lock held by another owner.
     locks: LockWaits,
     /// Number of open descriptors for each file, over all processes on this node.
@@ -89,6 +91,7 @@ impl FilesClients {
         FilesClients {
             changing: BTreeMap::new(),
             asking: Vec::new(),
+            held: VecDeque::new(),
             locks: LockWaits::default(),
             open: BTreeMap::new(),
             removed: BTreeMap::new(),
@@ -117,6 +120,30 @@ impl Replica {
     }
 
     pub(crate) fn start_files(&mut self, now: Now, ticket: Ticket, request: Request) {
+        let may_grow = match &request {
+            Request::Change { change, .. } => change.may_grow(),
+            Request::Write { .. } | Request::WriteAfter { .. } => true,
+            _ => return self.serve_files(now, ticket, request),
+        };
+        if may_grow && self.tree().is_memory_full() {
+            self.tell(ticket, Reply::Files(Err(Errno::NoSpace)));
+        } else if self.holds_writers(now, Room::Files) || !self.files.held.is_empty() {
+            self.files.held.push_back((ticket, request));
+        } else {
+            self.serve_files(now, ticket, request);
+        }
+    }
+
+    /// Starts the changes that have waited for a checkpoint, once they may.
+    pub(crate) fn start_held_changes(&mut self, now: Now) {
+        if !self.files.held.is_empty() && !self.holds_writers(now, Room::Files) {
+            for (ticket, request) in std::mem::take(&mut self.files.held) {
+                self.serve_files(now, ticket, request);
+            }
+        }
+    }
+
+    fn serve_files(&mut self, now: Now, ticket: Ticket, request: Request) {
         if let Some(answer) = self.answer_at_once(now, &request) {
             return self.tell(ticket, Reply::Files(answer));
         }
@@ -408,7 +435,7 @@ impl Replica {
                 if let Ok(Answer::Life(life)) = answer {
                     self.files.life = Some(life);
                     for (ticket, request) in std::mem::take(&mut self.files.starting) {
-                        self.start_files(now, ticket, request);
+                        self.serve_files(now, ticket, request);
                     }
                 }
             }

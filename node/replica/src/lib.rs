@@ -24,9 +24,11 @@ mod files;
 mod first_checkpoint;
 pub mod generations;
 mod head;
+mod lag;
 mod locks;
 mod mail;
 mod node;
+mod pressure;
 mod probe;
 mod purge;
 mod replies;
@@ -70,3 +72,4 @@ pub fn identity(
 ) -> Vec<u8> {
     plait_consensus::identity(cluster, plait_base::MemberId { slot, incarnation }, false).to_vec()
 }
+pub use pressure::QUEUE_PARTS;

@@ -22,12 +22,15 @@ pub enum Frame {
     Snapshot(Transfer),
     Contents(Contents),
     RowQueues(RowQueues),
+    /// Whether the sender's checkpoints lag. From protocol 9 on.
+    Lag(bool),
 }
 
 const CONSENSUS: u8 = 1;
 const SNAPSHOT: u8 = 2;
 const CONTENTS: u8 = 3;
 const ROW_QUEUES: u8 = 4;
+const LAG: u8 = 5;
 const SUM_BYTES: usize = 4;
 
 impl Frame {
@@ -41,7 +44,7 @@ impl Frame {
             Frame::Consensus(envelope) => envelope.size(),
             Frame::Snapshot(message) => message.size(),
             Frame::Contents(message) => message.size(),
-            Frame::RowQueues(_) => 0,
+            Frame::RowQueues(_) | Frame::Lag(_) => 0,
         };
         let mut w = Writer::with_capacity(size);
         w.u16(protocol);
@@ -50,6 +53,7 @@ impl Frame {
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
             Frame::Contents(message) => message.encode(w.u8(CONTENTS)),
             Frame::RowQueues(message) => message.encode(w.u8(ROW_QUEUES)),
+            Frame::Lag(lags) => _ = w.u8(LAG).bool(*lags),
         }
         Frame::seal(w)
     }
@@ -89,6 +93,7 @@ impl Frame {
             SNAPSHOT => Frame::Snapshot(Transfer::decode(r, bytes)?),
             CONTENTS => Frame::Contents(Contents::decode(r, bytes)?),
             ROW_QUEUES => Frame::RowQueues(RowQueues::decode(r)?),
+            LAG => Frame::Lag(r.bool()?),
             part => return Err(codec::Error::Tag { what: "a part of a node", tag: part.into() }),
         })
     }
@@ -97,7 +102,7 @@ impl Frame {
     pub fn messages(&self) -> &[plait_consensus::Message] {
         match self {
             Frame::Consensus(envelope) => &envelope.messages,
-            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) => &[],
+            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) | Frame::Lag(_) => &[],
         }
     }
 }
@@ -111,6 +116,7 @@ impl Replica {
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),
             Ok(Frame::Contents(message)) => self.contents_received(now, from, message),
             Ok(Frame::RowQueues(message)) => self.row_queues_received(now, from, message),
+            Ok(Frame::Lag(lags)) => self.lag_received(now, from, lags),
             Err(why) => self.event(Event::FrameRefused { from, why: why.to_string() }),
         }
     }
@@ -124,7 +130,7 @@ mod tests {
 
     const N1: Slot = Slot::ALL[0];
 
-    fn frames() -> [Frame; 5] {
+    fn frames() -> [Frame; 6] {
         let (from, messages) =
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
@@ -135,6 +141,7 @@ mod tests {
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),
             Frame::Contents(content),
+            Frame::Lag(true),
             Frame::RowQueues(RowQueues::ToLeader(Letter::Ask { txn: 4, number: 2, rows })),
             Frame::RowQueues(RowQueues::ToLeader(Letter::Alive { txns: vec![(4, None), (5, Some(4))] })),
         ]

@@ -18,7 +18,7 @@ use crate::tally_requests::{Adding, Reading};
 use crate::transfer::{Incoming, Prepared};
 use plait_base::Outlined;
 use plait_base::room::Checkpointed;
-use plait_base::{Index, Mono, Now, Room, Seqno, Slot, Term, kv};
+use plait_base::{Index, Lane, Mono, Now, Room, Seqno, Slot, Term, kv};
 use plait_consensus::zoo::{self, Bug};
 use plait_consensus::{Consensus, Effect, Image};
 use plait_sql::Local;
@@ -62,6 +62,7 @@ pub struct Replica {
     pub(crate) counters: Counters,
     pub(crate) heard: Heard,
     pub(crate) purging: crate::purge::Purging,
+    pub(crate) lag: crate::lag::Lag,
     pub(crate) agreement: crate::versions::Agreement,
     pub(crate) state: State,
     pub(crate) out: Vec<Output>,
@@ -157,6 +158,7 @@ impl Replica {
             cache_clients: CacheClients::new(
                 map_key ^ config.nonce ^ u64::from(config.slot.get()),
                 config.cache,
+                config.limits.budget.clone(),
             ),
             files: FilesClients::new(Contents::new(config.slot, here, &config.limits), config.limits.lease),
             adding: Adding::new(),
@@ -178,6 +180,7 @@ impl Replica {
             counters: Counters::default(),
             heard: Heard::default(),
             purging: Default::default(),
+            lag: Default::default(),
             agreement: Default::default(),
             state: State::Initialized,
             out: events.into_iter().map(Output::Event).collect(),
@@ -187,6 +190,7 @@ impl Replica {
             stopped: false,
         };
         replica.read_versions().map_err(OpenError::Refused)?;
+        replica.tend_memory(boot.now);
         replica.compare_contents(boot.now.mono);
         Ok(Outlined::new(replica))
     }
@@ -204,6 +208,7 @@ impl Replica {
         match input {
             Input::Tick => self.tick(now),
             Input::Recv { .. } if self.refused_entry.is_some() => {}
+            Input::Recv { lane: Lane::Bulk, .. } if self.has_backlog() => {}
             Input::Recv { from, lane: _, bytes } => {
                 self.heard.from(from, now);
                 self.received(now, from, &bytes);
@@ -225,6 +230,7 @@ impl Replica {
             Input::Interrupt { session } => self.interrupt(session),
             Input::Closed { session } => {
                 self.close_session(session);
+                self.sessions.forget_revoked(session);
                 self.backup_closed(session);
                 self.cache_input(now, session, CacheInput::Closed);
             }
@@ -271,6 +277,8 @@ impl Replica {
         self.tick_row_queues(now);
         self.tick_transfers(now);
         self.tick_checkpoints();
+        self.tend_memory(now);
+        self.tend_lag(true);
         self.tick_cache(now);
         self.tidy_files(now);
         self.files.kernel.tick(now.mono);
@@ -285,6 +293,8 @@ impl Replica {
             self.lead();
             self.apply(now);
             self.follow_versions();
+            self.tend_lag(false);
+            self.start_held_changes(now);
             self.run_sessions(now);
             self.run_cache(now);
             self.propose_for_rooms(now);
@@ -437,9 +447,7 @@ impl Replica {
     /// Removes old versions that no session, checkpoint or snapshot can read any more.
     fn collect(&mut self) {
         let last = self.rooms.last.seqno;
-        let shared = [self.checkpoints.snapshot(), self.prepared.as_ref().map(|prepared| prepared.at.seqno)];
-        let backup = self.backup.as_ref().and_then(|backup| backup.position());
-        let shared = shared.into_iter().flatten().chain(backup).fold(last, Seqno::min);
+        let shared = self.oldest_export().map_or(last, |oldest| oldest.min(last));
         let mut budget = self.config.limits.step_work_max;
         let oldest = self.sessions.oldest_snapshot().map_or(shared, |oldest| oldest.min(shared));
         self.collecting = self.rooms.store.state.collect(oldest, &mut budget);
@@ -485,7 +493,10 @@ impl Replica {
 
     fn has_work(&self) -> bool {
         !self.stopped
-            && (self.rooms.list().any(|queue| queue.has_work())
+            && (self
+                .rooms
+                .list()
+                .any(|queue| queue.has_work() && (queue.room() != Room::Store || !self.awaits_memory()))
                 || self.working
                 || self.cache_has_work()
                 || self.sessions.has_runnable()
@@ -517,7 +528,9 @@ impl Replica {
 
 /// Creates the node-local SQL state. Called at startup, and after the replicated state was replaced.
 pub(crate) fn local(config: &Config) -> Local {
-    let mut local = Local::new(config.slot).with_held_max(config.limits.held_bytes_max);
+    let mut local = Local::new(config.slot)
+        .with_held_max(config.limits.held_bytes_max)
+        .with_budget(config.limits.budget.clone());
     local.piece_bytes = config.limits.writeset_piece_bytes;
     if config.single {
         local = local.with_dense_ids();

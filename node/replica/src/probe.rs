@@ -55,6 +55,9 @@ impl Replica {
         if room == Room::Store {
             self.admit_row()?;
         }
+        if room == Room::Files && self.rooms.files.state.is_memory_full() {
+            return Err(ProbeFailure::MemoryFull);
+        }
 
         let refusal = |why: &str| ProbeFailure::NotServing { why: why.to_owned() };
         if !self.config.rooms().contains(&room) {
@@ -130,7 +133,9 @@ impl Replica {
         if probe.room.has_primary() && self.consensus.leader().is_some() && !self.consensus.leads() {
             return refusal("it is not the primary");
         }
-        if let Some(goal) = goal.filter(|goal| *goal <= reached && may_read.is_ok()) {
+        if let Some(goal) =
+            goal.filter(|goal| *goal <= reached && may_read.is_ok() && !self.holds_writers(now, probe.room))
+        {
             return Some(Ok(goal));
         }
         if now.mono < probe.deadline {

@@ -3,6 +3,8 @@
 //! A session that may not read yet waits a limited time for a lease or for the read index. Each reply goes to
 //! `replies`, which holds the reply until the position it depends on is stable.
 
+mod revoking;
+
 use crate::api::{Output, Refusal, Reply, SessionId, Ticket};
 use crate::event::Event;
 use crate::locks::OWN_SESSION;
@@ -54,6 +56,8 @@ pub(crate) struct Client {
     began_at: Seqno,
     /// The time at which the last request came, or was answered.
     since: Mono,
+    /// The time at which its transaction or request began.
+    began: Mono,
 }
 
 impl Client {
@@ -84,6 +88,8 @@ pub(crate) struct Sessions {
     waiting: BTreeSet<(Mono, SessionId)>,
     awaiting_lease: BTreeSet<SessionId>,
     awaiting_index: Vec<SessionId>,
+    /// Sessions that were ended for their memory, each with the error that its next request gets.
+    revoked: BTreeMap<SessionId, Error>,
     /// Number of sessions with an open transaction.
     open: usize,
     max: usize,
@@ -114,6 +120,7 @@ impl Sessions {
             waiting: BTreeSet::new(),
             awaiting_lease: BTreeSet::new(),
             awaiting_index: Vec::new(),
+            revoked: BTreeMap::new(),
             open: 0,
             max,
             ended: Counts::default(),
@@ -220,6 +227,10 @@ impl Replica {
     }
 
     pub(crate) fn start_request(&mut self, now: Now, ticket: Ticket, id: SessionId, request: Request) {
+        if let Some(error) = self.sessions.revoked.get(&id) {
+            self.tell(ticket, Reply::Store(Err(error.clone())));
+            return self.out.push(Output::Hangup { session: id });
+        }
         let cut_off = self.is_cut_off(now);
         if cut_off && matches!(request, Request::Attach(_)) {
             let why = self.may_read(now).err().unwrap_or_else(|| NO_LEADER.to_owned());
@@ -241,6 +252,7 @@ impl Replica {
                 ordered_at: Seqno::ZERO,
                 began_at: Seqno::ZERO,
                 since: now.mono,
+                began: now.mono,
             })
         });
         if !matches!(client.doing, Doing::Nothing) {
@@ -254,7 +266,7 @@ impl Replica {
             return self.begin(id, request);
         }
         if !client.session.in_transaction() {
-            client.began_at = self.rooms.store.state.applied();
+            (client.began_at, client.began) = (self.rooms.store.state.applied(), now.mono);
         }
         client.since = now.mono;
         client.ordered = None;

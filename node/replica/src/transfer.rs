@@ -447,6 +447,14 @@ impl Replica {
         self.event(Event::SnapshotFailed { from: incoming.from, index: incoming.index, why: why.to_owned() });
     }
 
+    /// Donor: releases the pinned state. A node that still fetches it is told that it is gone.
+    pub(crate) fn release_prepared(&mut self) {
+        if let Some(prepared) = self.prepared.take().filter(|prepared| prepared.head.is_none()) {
+            self.rooms.unpin(&prepared.mark);
+        }
+        self.consensus.snapshot_prepared(None);
+    }
+
     /// At a tick: repeats an unanswered chunk request, and releases the pinned state if no node is fetching it.
     pub(crate) fn tick_transfers(&mut self, now: Now) {
         self.take_up_offer(now);
@@ -458,11 +466,7 @@ impl Replica {
             now.mono.since(prepared.last_used.max(awaited)) > tick * PINNED_TICKS
         };
         if self.prepared.as_ref().is_some_and(is_unused) {
-            let prepared = self.prepared.take().expect("it was there a moment ago");
-            if prepared.head.is_none() {
-                self.rooms.unpin(&prepared.mark);
-            }
-            self.consensus.snapshot_prepared(None);
+            self.release_prepared();
         }
         self.install_stored(now);
         if self.is_donor_silent(now, GIVE_UP_TICKS) {

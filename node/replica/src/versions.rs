@@ -80,7 +80,13 @@ impl Replica {
         self.agreement.due = now.mono + self.config.limits.lease;
         self.agreement.tended = store.catalogue_changed().min(store.applied());
         let config = &self.config;
-        let edit = store.versions_edit(config.slot, config.versions, config.limits.capacity, config.single);
+        let edit = store.versions_edit(
+            config.slot,
+            config.versions,
+            config.limits.capacity,
+            config.limits.budget.bytes(),
+            config.single,
+        );
         self.agreement.is_open = edit.is_some();
         if let Some(edit) = edit {
             // A proposal that is refused or lost is made again.

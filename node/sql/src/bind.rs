@@ -216,12 +216,9 @@ impl<'a, 'e> Binder<'a, 'e> {
         if self.size <= SHORT_SIZE_MAX {
             return Ok(());
         }
-        let (got, max) = (self.size as u64, self.env.vars.held.parts_max() as u64);
-        if got > max {
-            let what =
-                "the number of operators and columns in a statement, which `limits.held_bytes_max` limits,";
-            return Err(Error::TooLarge { what, got, max });
-        }
+        let what =
+            "the number of operators and columns in a statement, which `limits.held_bytes_max` limits,";
+        self.env.vars.held.admit_parts(what, self.size as u64)?;
         self.takes_long()
     }
 

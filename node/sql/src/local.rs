@@ -5,7 +5,7 @@ use crate::execute::held::Held;
 use crate::program::Programs;
 use crate::risks::Risks;
 use crate::statement::cache::Plans;
-use plait_base::{Seqno, Slot};
+use plait_base::{Budget, Seqno, Slot};
 use plait_store::IdBlocks;
 use std::collections::VecDeque;
 
@@ -45,9 +45,15 @@ impl Local {
         }
     }
 
-    /// Limits the total size, in bytes, of the rows that running statements keep for sorting, grouping and joins.
+    /// Limits the total size, in bytes, of the rows that running statements keep for sorting, grouping and joins. With 0,
+    /// only the budget limits it.
     pub fn with_held_max(self, bytes: u64) -> Local {
-        Local { held: Held::new(bytes), ..self }
+        Local { held: Held::new(bytes, self.held.budget().clone()), ..self }
+    }
+
+    /// Lets statements, transactions and temporary tables draw on this budget.
+    pub fn with_budget(self, budget: Budget) -> Local {
+        Local { held: Held::new(self.held.max(), budget), ..self }
     }
 
     /// For the only node of a cluster: ids rise in steps of one.

@@ -291,7 +291,7 @@ impl Script {
     /// Reads a single statement on rows that has long IN lists.
     fn with_lists(&self, vars: &mut Vars, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
         let Some((short, lists)) = lists::cut(&self.sql) else { return Ok(None) };
-        bulk::readable(&short, vars.held.parts_max())?;
+        bulk::readable(&short, &vars.held)?;
         match &mut text::statements(&short, vars.text_modes())?[..] {
             [only] if only.is_on_rows() && !only.is(0, "CALL") => {
                 start(Parsed::new(syntax::Syntax { lists, ..rows::statement(only)? }), vars, ctx).map(Some)
@@ -302,7 +302,7 @@ impl Script {
 
     /// Splits the text into statements and their tokens.
     fn read(&self, vars: &Vars) -> Result<VecDeque<Tokens>, Error> {
-        bulk::readable(&self.sql, vars.held.parts_max())?;
+        bulk::readable(&self.sql, &vars.held)?;
         let statements = text::statements(&self.sql, vars.text_modes())?;
         if statements.len() > 1 && !self.multi {
             let place = statements[1].place();

@@ -13,6 +13,7 @@ pub(crate) mod env;
 mod job;
 mod known;
 mod lease;
+pub(crate) mod memory;
 pub(crate) mod mode;
 pub(crate) mod named;
 pub(crate) mod sending;
@@ -124,6 +125,8 @@ pub struct Session {
     pub(crate) has_ended: bool,
     pub(crate) job: Option<Job>,
     pub(crate) vars: Vars,
+    /// The memory of the transaction and of the temporary tables when it was last checked.
+    admitted: [u64; 2],
     /// Number of successful replays at COMMIT. The caller may set it to 0.
     pub replays: u64,
 }
@@ -144,6 +147,7 @@ impl Session {
             has_ended: false,
             job: None,
             vars: Vars::new(slot),
+            admitted: [0; 2],
             replays: 0,
         }
     }
@@ -276,7 +280,8 @@ impl Session {
         self.vars.is_long || self.is_large()
     }
 
-    /// Returns whether the session's transaction is so large that encoding, undoing or freeing it takes long.
+    /// Returns whether the session's transaction is so large that encoding, undoing or freeing it takes long, or the rows
+    /// that it holds.
     pub fn is_large(&self) -> bool {
         let own = match self.job.as_ref().map(|job| &job.phase) {
             Some(Phase::Work(working)) => working.own.as_ref(),
@@ -286,13 +291,12 @@ impl Session {
         own.into_iter()
             .chain(&self.txn)
             .any(|txn| txn.bytes() / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
+            || self.holds_much()
     }
 
     /// Continues the request until the session yields, waits, has an operation for the log, or has a reply.
     pub fn run(&mut self, store: &Store, local: &mut Local, ctx: &Context<'_>, budget: &mut u32) -> Progress {
-        if !self.vars.held.is(&local.held) {
-            self.vars.held = local.held.clone();
-        }
+        self.vars.held.join(&local.held);
         self.vars.access.refresh(store);
         self.vars.global_slow_us = local.slow_us;
         if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
@@ -670,7 +674,7 @@ impl Session {
             return Flow::Fail(error);
         }
         job.rest_on(txn.depends_on());
-        match job.send(&txn, store, ctx.now.mono) {
+        match job.send(&txn, store, self.vars.held.budget(), ctx.now.mono) {
             Err(error) => Flow::Fail(error),
             Ok(Some(op)) => {
                 let log = std::mem::take(&mut self.log);

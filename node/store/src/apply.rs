@@ -28,6 +28,9 @@ use plait_base::{Bytes, Digest, ProposalId, Seqno, Slot};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// A row takes one more unit of work for each so many bytes, which are copied and hashed.
+const UNIT_BYTES: u64 = 4096;
+
 /// An operation in progress.
 pub(crate) struct Work {
     seqno: Seqno,
@@ -236,7 +239,7 @@ impl Store {
             }
             let certified = match work.stage {
                 Stage::Rows => {
-                    *budget -= 1;
+ *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     self.certify_row(&set, work.at, origin)
                         .and_then(|()| self.certify_unique(&set, work.at, &mut work.taken, budget))
                         .map(|()| {
@@ -253,7 +256,7 @@ impl Store {
                     None => break,
                 },
                 Stage::Write => {
-                    *budget -= 1;
+ *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     if work.at == 0 {
                         self.note_last_ids(&set, work.seqno);
                     }
@@ -269,6 +272,13 @@ impl Store {
         }
         work.op = Op::WriteSet(set);
         work.stage == Stage::Purge
+    }
+
+    /// The units of work for certifying or writing one row. The table's average stands for the size of the stored row.
+    fn row_work(&self, set: &WriteSet, at: usize) -> u32 {
+        let row = &set.rows[at];
+        let stored = self.tables.get(&set.tables[row.table].0).map_or(0, |table| table.hash.bytes() / table.live.max(1));
+        (1 + stored.max(row.bytes() as u64) / UNIT_BYTES).min(u32::MAX.into()) as u32
     }
 
     /// Adds index entries of the large texts that were just written. Returns true once all are there.

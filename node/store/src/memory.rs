@@ -3,7 +3,7 @@
 //! The size is computed from the newest rows and their index entries, with fixed costs, and not measured. So all nodes
 //! get the same number, also after an import. The limit is part of the cluster's agreement ([`crate::versions`]).
 //! Invariant: a change that does not grow the store is never refused, so DELETE and DROP always work.
-//! Not counted: older versions that an open snapshot still reads, and rows that wait to be collected.
+//! Older versions and rows that wait to be collected are counted apart, by each node for itself.
 
 use crate::error::Error;
 use crate::op::{RowChange, RowOp, WriteSet};
@@ -11,6 +11,7 @@ use crate::store::Store;
 use crate::table::{Table, TableInfo};
 use crate::zoo::{self, Bug};
 use crate::{names, row};
+use plait_base::Seqno;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Cost of a row beside its exported bytes: its share of a page.
@@ -24,6 +25,8 @@ const WRITESET_BYTES_MAX: u64 = 2 << 30;
 /// Until its commit is applied, a transaction needs so many copies of its bytes, and so much more for each row.
 const WRITTEN_COPIES: u64 = 6;
 const WRITTEN_ROW_BYTES: u64 = 600;
+/// Cost of an older version, a tombstone or a removed key in the lists that wait for the collection.
+const GARBAGE_BYTES: u64 = 120;
 /// MySQL's `ER_RECORD_FILE_FULL`.
 pub const FULL: u16 = 1114;
 
@@ -54,6 +57,7 @@ pub(crate) struct Memory {
     /// Sum of [`Table::overhead`] over the tables that exist.
     pub overhead: u64,
     max: Option<u64>,
+    budget: Option<u64>,
     /// The room that was left at the last refusal, or 0. It is only reported, and decides nothing.
     refused_with: AtomicU64,
 }
@@ -82,7 +86,8 @@ impl Table {
 impl crate::Txn {
     /// The memory that the transaction's writes need on its node, at the most.
     pub fn memory_bytes(&self) -> u64 {
-        self.bytes() * WRITTEN_COPIES + self.written().map(|(_, rows)| rows).sum::<u64>() * WRITTEN_ROW_BYTES
+        let rows = self.written().map(|(_, rows)| rows).sum::<u64>();
+        self.bytes() * WRITTEN_COPIES + self.replaced_bytes() + rows * WRITTEN_ROW_BYTES
     }
 }
 
@@ -94,27 +99,32 @@ impl Store {
         if is_lowered || !self.takes_pieces() { set } else { set.max(WRITESET_BYTES_MAX) }
     }
 
-    /// The memory for a node's open transactions: the reserve for the copy of an ALTER, and the room that the rows leave.
-    pub fn transactions_bytes_max(&self) -> u64 {
-        self.room().saturating_add(self.memory.max.unwrap_or(0))
-    }
-
-    /// Refuses a write-set of `bytes` that is too large. `memory` gives the memory of the node's open transactions.
-    pub fn admit_transaction(&self, bytes: u64, memory: impl FnOnce() -> u64) -> Result<(), Error> {
-        if bytes <= self.settings.writeset_bytes_max {
+    /// Refuses a write-set of `bytes` that is too large.
+    pub fn admit_transaction(&self, bytes: u64) -> Result<(), Error> {
+        if bytes <= self.settings.writeset_bytes_max || bytes <= self.writeset_bytes_max() {
             return Ok(());
         }
-        let (what, got, max) = match self.writeset_bytes_max() {
-            max if bytes > max => {
-                ("the size of a write-set (limits.store.writeset_bytes_max), in bytes,", bytes, max)
-            }
-            _ => (
-                "the memory for this node's open transactions (from sql.memory_bytes_max), in bytes,",
-                memory(),
-                self.transactions_bytes_max(),
-            ),
-        };
-        if got > max { Err(Error::TooLarge { what, got, max }) } else { Ok(()) }
+        let what = "the size of a write-set (limits.store.writeset_bytes_max), in bytes,";
+        Err(Error::TooLarge { what, got: bytes, max: self.writeset_bytes_max() })
+    }
+
+    /// The memory of what only open snapshots, exports and checkpoints still need.
+    pub fn old_bytes(&self) -> u64 {
+        let older = self.tables.values().map(|table| table.rows.older_bytes());
+        let dropped = self.dropped.iter().map(|(_, id)| self.tables[id].memory_bytes());
+        older.chain(dropped).sum::<u64>() + (self.garbage() + self.tombstones()) as u64 * GARBAGE_BYTES
+    }
+
+    /// The lowest seqno that frees some of [`old_bytes`](Store::old_bytes) once no snapshot is older.
+    pub fn oldest_garbage(&self) -> Option<Seqno> {
+        let queues = [&self.superseded, &self.purged, &self.removed];
+        let rows = queues.into_iter().filter_map(|queue| Some(queue.front()?.0));
+        rows.chain(self.dropped.front().map(|(seqno, _)| *seqno)).min()
+    }
+
+    /// The lowest budget of the nodes, in bytes; `None` if they have agreed on none.
+    pub fn lowest_budget(&self) -> Option<u64> {
+        self.memory.budget
     }
 
     pub fn usage(&self) -> Usage {
@@ -136,6 +146,7 @@ impl Store {
         let existing = self.tables.values().filter(|table| table.dropped.is_none());
         self.memory.overhead = existing.map(Table::overhead).sum();
         self.memory.max = self.agreed_memory(self.newest);
+        self.memory.budget = self.agreed_budget(self.newest);
         self.rules = self.agreed_versions(self.newest).rules;
     }
 

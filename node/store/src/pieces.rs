@@ -30,7 +30,7 @@ fn charge(budget: &mut u32, bytes: usize) {
 }
 
 impl RowOp {
-    fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         let change = match &self.change {
             RowChange::Insert(row) => row.len(),
             RowChange::Update { cells, .. } => cells.iter().map(|(_, cell)| cell.len() + 2).sum(),

@@ -74,6 +74,10 @@ impl Older {
     }
 }
 
+fn bytes_of(versions: &[Older]) -> u64 {
+    versions.iter().map(|older| older.0.len() as u64).sum()
+}
+
 /// The versions of one key.
 #[derive(Debug, Clone, Copy)]
 pub struct Entry<'a> {
@@ -102,12 +106,18 @@ impl<'a> Entry<'a> {
 pub struct StoredRows {
     newest: Packed,
     older: BTreeMap<Key, Vec<Older>>,
+    older_bytes: u64,
 }
 
 impl StoredRows {
     /// The keys of all rows and tombstones.
     pub fn keys(&self) -> &Packed {
         &self.newest
+    }
+
+    /// The size of the versions that are not the newest.
+    pub fn older_bytes(&self) -> u64 {
+        self.older_bytes
     }
 
     /// The versions of a pair from [`keys`](StoredRows::keys).
@@ -174,6 +184,7 @@ impl StoredRows {
     /// Adds a further version of a key.
     pub fn supersede(&mut self, key: &[u8], version: Version<'_>) {
         let before = Older(self.newest.get(key).expect("the caller has seen this key").into());
+        self.older_bytes += before.0.len() as u64;
         self.older.entry(Key::from(key)).or_insert_with(|| Vec::with_capacity(1)).push(before);
         self.pack(key, version, HAS_OLDER);
     }
@@ -190,18 +201,21 @@ impl StoredRows {
         let Some(packed) = self.newest.get_mut(key).filter(|packed| packed[0] & HAS_OLDER != 0) else {
             return Vec::new();
         };
-        if Version::unpack(packed).seqno <= oldest {
+        let pruned: Vec<Older> = if Version::unpack(packed).seqno <= oldest {
             packed[0] &= !HAS_OLDER;
-            return self.older.remove(&Key::from(key)).expect("the flag says so");
-        }
-        let older = self.older.get_mut(&Key::from(key)).expect("the flag says so");
-        let seen = older.partition_point(|older| older.version().seqno <= oldest);
-        older.drain(..seen.saturating_sub(1)).collect()
+            self.older.remove(&Key::from(key)).expect("the flag says so")
+        } else {
+            let older = self.older.get_mut(&Key::from(key)).expect("the flag says so");
+            let seen = older.partition_point(|older| older.version().seqno <= oldest);
+            older.drain(..seen.saturating_sub(1)).collect()
+        };
+        self.older_bytes -= bytes_of(&pruned);
+        pruned
     }
 
     pub fn remove(&mut self, key: &[u8]) {
         self.newest.remove(key);
-        self.older.remove(key);
+        self.older_bytes -= self.older.remove(key).map_or(0, |older| bytes_of(&older));
     }
 
     /// Removes some rows of a table that nobody reads any more, and shows each to `each`. Returns false if there were none.

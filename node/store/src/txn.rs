@@ -98,6 +98,8 @@ pub struct Txn {
     /// (`bytes_at_mark`).
     bytes: u64,
     bytes_at_mark: u64,
+    /// Size of the stored rows that the writes replace or delete. The transaction has a copy of each.
+    replaced_bytes: u64,
     depends_on: Seqno,
     /// True if foreign keys are checked (MySQL's `foreign_key_checks`).
     pub foreign_checks: bool,
@@ -185,6 +187,7 @@ impl Txn {
             undo: Vec::new(),
             bytes: 0,
             bytes_at_mark: 0,
+            replaced_bytes: 0,
             mark: 0,
             savepoints: Vec::new(),
             unlocked: UnlockedReads::default(),
@@ -511,6 +514,10 @@ impl Txn {
             }
         }
         error
+    }
+
+    pub(crate) fn replaced_bytes(&self) -> u64 {
+        self.replaced_bytes
     }
 
     /// Approximate size of the written keys and rows, in bytes.

@@ -2,7 +2,7 @@
 //!
 //! Each node announces in the log the newest versions that its build knows. When all three know a version, an edit makes it
 //! the agreed one. A build knows all versions from [`Versions::FIRST`] on, so builds of different releases work together.
-//! A node also announces its [`Capacity`], and the lowest one becomes the limit.
+//! A node also announces its [`Capacity`] and its budget, and the lowest of each becomes the limit.
 //! Invariant: the agreed versions never fall, and they rise only to what all three announcements allow at that position.
 
 use crate::memory::Capacity;
@@ -11,6 +11,9 @@ use crate::store::Store;
 use crate::zoo::{self, Bug};
 use plait_base::{Reader, Seqno, Slot, Writer};
 use std::fmt;
+
+/// The first rules under which nodes have a budget for their memory.
+const BUDGET_RULES: u16 = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Versions {
@@ -47,12 +50,15 @@ impl Versions {
         Versions { protocol: self.protocol.min(other.protocol), rules: self.rules.min(other.rules) }
     }
 
-    /// The value of an announcement or of the agreement. `memory` follows the versions from rules 2 on.
-    fn encode(self, memory: [u64; 2]) -> Vec<u8> {
+    /// The value of an announcement or of the agreement. `memory` follows the versions from rules 2 on, and `budget` from 3 on.
+    fn encode(self, memory: [u64; 2], budget: u64) -> Vec<u8> {
         let mut w = Writer::new();
         w.raw(&self.protocol.to_le_bytes()).raw(&self.rules.to_le_bytes());
         if self.rules > Versions::FIRST.rules {
             w.u64(memory[0]).u64(memory[1]);
+        }
+        if self.rules >= BUDGET_RULES {
+            w.u64(budget);
         }
         w.0
     }
@@ -79,6 +85,11 @@ impl fmt::Display for Versions {
 fn memory(value: Option<&[u8]>) -> Option<[u64; 2]> {
     let mut r = Reader::new(value?.get(4..)?);
     Some([r.u64().ok()?, r.u64().ok()?])
+}
+
+/// The number after those two: a node's budget, or the lowest one.
+fn budget(value: Option<&[u8]>) -> Option<u64> {
+    Reader::new(value?.get(20..)?).u64().ok()
 }
 
 /// The object with a node's announcement, or with the agreement.
@@ -108,6 +119,10 @@ impl Store {
         memory(self.object(&name(None), at).as_deref()).map(|[max, _]| max).filter(|max| *max < u64::MAX)
     }
 
+    pub(crate) fn agreed_budget(&self, at: Seqno) -> Option<u64> {
+        budget(self.object(&name(None), at).as_deref()).filter(|bytes| *bytes < u64::MAX)
+    }
+
     /// The edit that node `me` must propose next, if any: its announcement, or else a new agreement.
     /// With `is_single`, that node is the whole cluster.
     pub fn versions_edit(
@@ -115,6 +130,7 @@ impl Store {
         me: Slot,
         own: Versions,
         capacity: Capacity,
+        own_budget: Option<u64>,
         is_single: bool,
     ) -> Option<Edit> {
         let read = |slot: Option<Slot>| {
@@ -122,22 +138,28 @@ impl Store {
             Change { name: name(slot), before: value.clone(), after: value }
         };
         let (nodes, agreement) = (Slot::ALL.map(|slot| read(Some(slot))), read(None));
-        let (announced, announcement) =
-            (&nodes[me.at()], own.encode([capacity.bytes, capacity.is_chosen.into()]));
+        let announced = &nodes[me.at()];
+        let announcement =
+            own.encode([capacity.bytes, capacity.is_chosen.into()], own_budget.unwrap_or(u64::MAX));
         if announced.before.as_ref().map_or(own != Versions::FIRST, |before| *before != announcement) {
             return Some(Edit::of(announced.name.clone(), announced.before.clone(), Some(announcement)));
         }
         let counted = nodes.iter().filter(|_| !is_single).skip(usize::from(zoo::on(Bug::AgreedByTwo)));
         let counted = counted.chain([announced]).map(|node| node.before.as_deref());
         let common = counted.clone().map(Versions::decode).fold(own, Versions::lowest);
+        let agreed = Versions::decode(agreement.before.as_deref());
         // A store that is upgraded or restored keeps its rows, and may grow by a quarter.
-        let floor =
-            memory(agreement.before.as_deref()).map_or(self.memory_bytes() / 4 * 5, |[_, floor]| floor);
+        let grown = self.memory_bytes() / 4 * 5;
+        let floor = match memory(agreement.before.as_deref()) {
+            Some([max, floor]) if agreed.rules < common.rules => floor.max(grown.min(max)),
+            Some([_, floor]) => floor,
+            None => grown,
+        };
+        let lowest_budget = counted.clone().filter_map(budget).min().unwrap_or(u64::MAX);
         let offered = counted
             .filter_map(memory)
             .map(|[bytes, chosen]| if chosen == 1 { bytes } else { bytes.max(floor) });
-        let after = Some(common.encode([offered.min().unwrap_or(u64::MAX), floor]));
-        let agreed = Versions::decode(agreement.before.as_deref());
+        let after = Some(common.encode([offered.min().unwrap_or(u64::MAX), floor], lowest_budget));
         let is_new = after != agreement.before && common != Versions::FIRST && common.knows(agreed);
         // The announcements are part of the edit, so it is refused if a node has gone back to an older build meanwhile.
         let changes = nodes.into_iter().chain([Change { after, ..agreement }]).collect();

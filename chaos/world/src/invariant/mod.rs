@@ -19,6 +19,7 @@ pub mod lease;
 pub mod ledger;
 pub mod list;
 pub mod live;
+pub mod log;
 pub mod loss;
 pub mod missed;
 pub mod names;
@@ -73,6 +74,8 @@ pub struct Judge {
     pub is_single: bool,
     /// True if the plan has any fault.
     pub has_faults: bool,
+    /// True if the invariant `log` applies.
+    pub bounds_log: bool,
     pub violations: Vec<Violation>,
     pub ledger: ledger::Ledger,
     pub leaders: leader::Leaders,
@@ -147,6 +150,9 @@ impl Judge {
         for look in nodes.iter().flatten() {
             let found = self.names.look(look);
             self.report("names", found);
+            if self.bounds_log {
+                self.report("log", log::look(look));
+            }
             let found = self.leaders.look(look);
             self.report("leader", found);
             let found = self.commits.look(look);

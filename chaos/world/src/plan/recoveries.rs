@@ -41,7 +41,7 @@ fn slow_transfer(d: &mut Draws) -> Faults {
     let (node, at_ms) = (d.between(1, 3) as u8, d.between(FAULTS_MS.0, FAULTS_MS.0 + 2000));
     let (write_us, read_back_ms) = (*d.pick(&[1000, 100_000, 700_000]), *d.pick(&[3000, 13_000, 15_000]));
     let mut faults = vec![
-        (at_ms, FAULTS_MS.1, FaultKind::SlowTransfer { node, write_us, read_back_ms }),
+        (at_ms, FAULTS_MS.1, FaultKind::SlowTransfer { node, write_us, read_back_ms, checkpoints: false }),
         (at_ms, WAITS_MS, FaultKind::WipeNext { node }),
     ];
     for _ in 0..*d.pick(&[0, 0, 1, 3]) {
@@ -60,7 +60,7 @@ fn sequence(d: &mut Draws) -> Faults {
         faults.push((
             FAULTS_MS.0,
             FAULTS_MS.1,
-            FaultKind::SlowTransfer { node, write_us: 2000, read_back_ms: 600 },
+            FaultKind::SlowTransfer { node, write_us: 2000, read_back_ms: 600, checkpoints: false },
         ));
     }
     let mut at_ms = FAULTS_MS.0;

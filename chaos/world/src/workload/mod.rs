@@ -17,6 +17,7 @@ mod counts;
 pub mod ddl;
 pub mod files;
 pub mod filling;
+pub mod flood;
 pub mod gaps;
 pub mod handovers;
 pub mod increments;
@@ -81,6 +82,7 @@ pub fn names() -> Vec<&'static str> {
         "backups",
         "handovers",
         "probes",
+        "flood",
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -334,6 +336,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
         "handovers" => drive(plan, handovers::Handovers::default()),
+        "flood" => drive(plan, flood::Flood),
         "probes" => drive(plan, probes::Probes::default()),
         "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),

@@ -197,7 +197,11 @@ impl World {
             net: Net::new(seed, plan.net.clone()),
             connections: [None; 3],
             connecting: [false; 3],
-            judge: Judge { has_faults: !plan.faults.is_empty(), ..Judge::new(plan.single) },
+            judge: Judge {
+                has_faults: !plan.faults.is_empty(),
+                bounds_log: plan.profile == crate::plan::floods::FLOODS,
+                ..Judge::new(plan.single)
+            },
             loads,
             clients,
             clerk: Clerk::new(),

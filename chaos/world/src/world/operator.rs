@@ -150,10 +150,15 @@ impl World {
     /// write that reads all rows back. The delay ends with the fault.
     pub(super) fn transfer_delay_ns(&mut self, slot: Slot, is_last: bool) -> u64 {
         let (now_ns, host) = (self.now_ns, &mut self.hosts[slot.at()]);
-        let Some(fault) = host.slow_transfer.filter(|_| host.receives_from.is_some()) else { return 0 };
-        let FaultKind::SlowTransfer { write_us, read_back_ms, .. } = self.plan.faults[fault].kind else {
+        let Some(fault) = host.slow_transfer else { return 0 };
+        let FaultKind::SlowTransfer { write_us, read_back_ms, checkpoints, .. } =
+            self.plan.faults[fault].kind
+        else {
             return 0;
         };
+        if host.receives_from.is_none() && !checkpoints {
+            return 0;
+        }
         if is_last && let Some(transfer) = &mut host.transfer {
             transfer.whole_ns = Some(now_ns);
         }

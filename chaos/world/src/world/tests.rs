@@ -71,6 +71,11 @@ fn a_full_store_refuses_alike_on_all_nodes() {
 }
 
 #[test]
+fn the_log_keeps_its_bound_while_checkpoints_lag() {
+    are_valid("floods", 2);
+}
+
+#[test]
 fn renamings_are_whole_and_a_database_is_created_once() {
     are_valid("objects", 3);
 }

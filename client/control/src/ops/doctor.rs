@@ -286,6 +286,9 @@ fn service_checks(
     {
         put(Mark::Good, "memory", format!("SQL takes {} of {}", text::bytes(bytes), text::bytes(max)), None);
     }
+    if let Some(parts) = super::budget::parts(&states.accounts) {
+        put(Mark::Good, "budget", parts, None);
+    }
     for finding in reading.findings.iter().cloned() {
         put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
     }

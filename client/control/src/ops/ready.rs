@@ -296,8 +296,7 @@ pub async fn proof(
 /// Tells the user of a full memory, which a start does not mend.
 pub(super) async fn note_full(ctx: &Context) {
     let Ok(states) = States::of(&ctx.place).await else { return };
-    let findings =
-        [states.services.sql.findings(ctx, &states), states.services.cache.findings(ctx, &states)].concat();
+    let findings = states.services.all().map(|provider| provider.findings(ctx, &states)).concat();
     for finding in findings.iter().filter(|finding| finding.serious && finding.found.contains("memory")) {
         ctx.note(&format!(
             "{} {}",

@@ -8,6 +8,7 @@ use crate::fail::{Finding, Res};
 use crate::faults;
 use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
+use crate::ops::budget;
 use crate::ops::failover::{self, Moved};
 use crate::ops::{files, findings};
 use crate::ports::Block;
@@ -59,6 +60,9 @@ async fn probe_log(attempt: &Attempt<'_>, slot: Slot, service: Service) -> Probe
         Err(why) => return Probe::Failed(format!("{slot}: {why}")),
     };
 
+    if reply.is_full && service == Service::Files {
+        return Probe::Barred(budget::full_tree(ctx, &attempt.states.accounts));
+    }
     if reply.is_full {
         return Probe::Barred(findings::full_store(ctx, &attempt.states.accounts));
     }
@@ -178,7 +182,8 @@ impl Provider for Store {
     }
 
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
-        broken_chain(ctx, states).into_iter().chain(findings::of_memory(ctx, &states.accounts)).collect()
+        let memory = [findings::of_memory(ctx, &states.accounts), budget::short(ctx, &states.accounts)];
+        broken_chain(ctx, states).into_iter().chain(memory.into_iter().flatten()).collect()
     }
 
     fn promises(&self, states: &States) -> Vec<String> {
@@ -266,12 +271,12 @@ impl Provider for Keys {
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
         let is_full =
             |account: &&Account| account.is_cache_primary() && account.is(|it| it.cache_out_of_memory);
-        let full = states
-            .accounts
-            .iter()
-            .find(is_full)
-            .and_then(Account::status)
-            .map(|it| resp::full(ctx, it.cache_bytes));
+        let full = states.accounts.iter().find(is_full).and_then(Account::status).map(|it| match it.memory {
+            Some(memory) if memory.cache_max == memory.cache_share => {
+                budget::full_cache(ctx, &states.accounts)
+            }
+            _ => resp::full(ctx, it.cache_bytes),
+        });
         full.into_iter().chain(findings::of_cache(ctx, &states.accounts)).collect()
     }
 
@@ -354,7 +359,8 @@ impl Provider for Tree {
     }
 
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
-        findings::of_files(ctx, &states.accounts)
+        let full = budget::is_tree_full(&states.accounts).then(|| budget::full_tree(ctx, &states.accounts));
+        full.into_iter().chain(findings::of_files(ctx, &states.accounts)).collect()
     }
 
     fn promises(&self, states: &States) -> Vec<String> {

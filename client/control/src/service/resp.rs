@@ -42,6 +42,9 @@ pub(super) async fn probe(attempt: &Attempt<'_>, port: u16, used_bytes: u64) -> 
         Probe::Refused(Finding { about: "cache", serious: true, found, next: Some(next) })
     };
     match refusal.split(' ').next().unwrap_or_default() {
+        "OOM" if refusal.contains("host.memory_bytes_max") => {
+            Probe::Barred(crate::ops::budget::full_cache(attempt.ctx, &attempt.states.accounts))
+        }
         "OOM" => Probe::Barred(full(attempt.ctx, used_bytes)),
         "NOREPLICAS" if attempt.states.is_whole() => lasting(
             "The cache refuses writes: it has fewer replicas than min-replicas-to-write.".to_owned(),

@@ -37,6 +37,16 @@ impl Cache {
         self.lead.as_ref().map_or(0, |lead| lead.effects.0.len() - mark.effects)
     }
 
+    /// Number of the changes made since `mark`.
+    pub(crate) fn changes_since(&self, mark: &Mark) -> usize {
+        self.lead.as_ref().map_or(0, |lead| lead.gathered.undo.len() - mark.undo)
+    }
+
+    /// Size of the changes in the current wave, in bytes.
+    pub(crate) fn gathered_bytes(&self) -> usize {
+        self.lead.as_ref().map_or(0, |lead| lead.effects.0.len())
+    }
+
     /// Undoes all changes since `mark`, and discards the messages published since then.
     pub(crate) fn return_to(&mut self, mark: &Mark) {
         assert_eq!(self.wave, mark.wave, "the wave of the mark is still open");

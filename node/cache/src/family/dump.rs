@@ -80,6 +80,7 @@ fn restore(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
         Unreadable::Footer => Fail::new("ERR DUMP payload version or checksum are wrong"),
         Unreadable::Value => Fail::new("ERR Bad data format"),
     })?;
+    cx.server.admit_change(value.size() as u64)?;
     let since = if live == 0 || options.is_moment { 0 } else { cx.now };
     let expires = live.saturating_add_unsigned(since) as u64;
     if expires != 0 && expires <= cx.now {

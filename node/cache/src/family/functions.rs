@@ -76,6 +76,7 @@ fn run(cx: &mut Cx, args: Args, reads_only: bool, out: &mut Reply) -> Done {
         args: rest,
         seed,
         three,
+        spare_bytes: cx.client.spare_bytes,
         stopwatch: cx.server.measures.stopwatch,
     };
     cx.run_script(run, declared, reads_only, args, out)

@@ -8,6 +8,7 @@ use crate::command::{Cx, Row, flag::*, row};
 use crate::fail::{Done, Fail, NOT_AN_INTEGER};
 use crate::lua::{Run, sha1_hex};
 use crate::server::Role;
+use crate::server::Server;
 use crate::server::scripts::{self, Declared, NO_SCRIPT as UNKNOWN, keys_and_args};
 use crate::table::help;
 use crate::value::Blob;
@@ -88,8 +89,16 @@ fn run(
     out: &mut Reply,
 ) -> Done {
     let (seed, three) = (cx.draws().next_u64(), out.three);
-    let run =
-        Run { library: None, name, keys, args: rest, seed, three, stopwatch: cx.server.measures.stopwatch };
+    let run = Run {
+        library: None,
+        name,
+        keys,
+        args: rest,
+        seed,
+        three,
+        spare_bytes: cx.client.spare_bytes,
+        stopwatch: cx.server.measures.stopwatch,
+    };
     cx.run_script(run, declared, reads_only, args, out)
 }
 
@@ -110,8 +119,13 @@ fn known(cx: &mut Cx, name: &str) -> Result<Option<Declared>, Fail> {
 fn load(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let name = sha1_hex(&args[2]);
     let is_replica = cx.role == Role::Replica;
-    cx.server.scripts.compile(&name, &args[2], is_replica)?;
     let setting = [scripts::PREFIX, name.as_bytes()].concat();
+    // As in Redis, `maxmemory` refuses no script. The node's budget does.
+    let has_room = Server::used_memory(cx.cache) / 9 * 8 <= cx.server.budget.cache_bytes_max();
+    if !has_room && cx.server.is_full && cx.cache.keyspace().setting(&setting).is_none() {
+        return Err(cx.server.no_memory("The script", "Run SCRIPT FLUSH"));
+    }
+    cx.server.scripts.compile(&name, &args[2], is_replica)?;
     if !is_replica && cx.cache.keyspace().setting(&setting).is_none() {
         cx.write_setting(&setting, Some(&args[2]));
     }

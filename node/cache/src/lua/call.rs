@@ -9,8 +9,13 @@ use std::fmt;
 /// Maximum nesting depth of tables in host functions. It is limited because each level uses stack space.
 pub(super) const NESTING_MAX: usize = 2000;
 
-/// Largest text that `cjson` or `cmsgpack` makes, in bytes.
-pub(super) const TEXT_BYTES_MAX: usize = 512 << 20;
+/// The memory that the running script may take, in bytes.
+pub(super) struct Spare(pub usize);
+
+/// The largest text that `cjson` or `cmsgpack` makes, in bytes. Lua then gets a copy of it.
+pub(super) fn text_bytes_max(lua: &Lua) -> usize {
+    lua.app_data_ref::<Spare>().map_or(0, |spare| spare.0 / 2)
+}
 
 /// An error that a script can catch.
 #[derive(Debug, Clone)]

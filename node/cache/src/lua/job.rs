@@ -75,6 +75,8 @@ pub(crate) struct Run {
     pub stopwatch: fn() -> Mono,
     /// True if the client speaks RESP3.
     pub three: bool,
+    /// The memory that its values may take, in bytes.
+    pub spare_bytes: u64,
 }
 
 /// Result of a job.

@@ -1,6 +1,6 @@
 //! The library `cjson`: converts Lua values to JSON, and back.
 
-use super::call::{Call, NESTING_MAX, TEXT_BYTES_MAX, add, fail, type_name};
+use super::call::{Call, NESTING_MAX, add, fail, text_bytes_max, type_name};
 use mlua::{Lua, LuaString, Result, Table, Value};
 use plait_wire::resp::general;
 use std::cell::RefCell;
@@ -24,6 +24,8 @@ pub(super) struct Settings {
     /// How infinity and NaN are encoded: as an error, by name, or as `null`.
     encode_invalid: &'static str,
     decode_invalid: bool,
+    /// The largest text that the running script may make.
+    text_bytes_max: usize,
 }
 
 impl Default for Settings {
@@ -38,6 +40,7 @@ impl Default for Settings {
             keeps_buffer: true,
             encode_invalid: "off",
             decode_invalid: true,
+            text_bytes_max: 0,
         }
     }
 }
@@ -53,6 +56,7 @@ pub(super) fn library(lua: &Lua, settings: Rc<RefCell<Settings>>) -> Result<Tabl
             return Err(call.bad(1, "expected 1 argument"));
         };
         let mut text = Vec::new();
+        own.borrow_mut().text_bytes_max = text_bytes_max(lua);
         own.borrow().encode(value, 0, &mut text)?;
         lua.create_string(text)
     })?;
@@ -170,7 +174,7 @@ fn array_length(table: &Table) -> Result<Option<(i64, i64)>> {
 
 impl Settings {
     fn encode(&self, value: &Value, depth: i64, out: &mut Vec<u8>) -> Result<()> {
-        if out.len() > TEXT_BYTES_MAX {
+        if out.len() > self.text_bytes_max {
             return fail("not enough memory");
         }
         match value {

@@ -1,6 +1,6 @@
 //! The library `cmsgpack`: packs Lua values in the format MessagePack, and unpacks them.
 
-use super::call::{Call, NESTING_MAX, TEXT_BYTES_MAX, add, fail};
+use super::call::{Call, NESTING_MAX, add, fail, text_bytes_max};
 use mlua::{Error, Lua, MultiValue, Result, Table, Value};
 
 /// Tables nested deeper than this are packed as nil, so that packing a cyclic table terminates.
@@ -15,7 +15,7 @@ pub(super) fn library(lua: &Lua) -> Result<Table> {
             return Err(call.bad(0, "MessagePack pack needs input."));
         }
         let mut out = Vec::new();
-        call.args.iter().try_for_each(|value| pack(value, 0, &mut out))?;
+        call.args.iter().try_for_each(|value| pack(value, 0, text_bytes_max(lua), &mut out))?;
         lua.create_string(out)
     })?;
     add(lua, &library, "unpack", |lua, call| unpack(lua, &call, 0, 0))?;
@@ -46,8 +46,8 @@ fn head(out: &mut Vec<u8>, length: usize, short: (u8, usize), long: [Option<u8>;
     }
 }
 
-fn pack(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
-    if out.len() > TEXT_BYTES_MAX {
+fn pack(value: &Value, depth: usize, bytes_max: usize, out: &mut Vec<u8>) -> Result<()> {
+    if out.len() > bytes_max {
         return fail("not enough memory");
     }
     match value {
@@ -67,7 +67,7 @@ fn pack(value: &Value, depth: usize, out: &mut Vec<u8>) -> Result<()> {
             head(out, text.len(), (0xa0, 32), [Some(0xd9), Some(0xda), Some(0xdb)]);
             out.extend_from_slice(&text);
         }
-        Value::Table(table) if depth < DEPTH_MAX => pack_table(table, depth, out)?,
+        Value::Table(table) if depth < DEPTH_MAX => pack_table(table, depth, bytes_max, out)?,
         _ => out.push(0xc0),
     }
     Ok(())
@@ -106,7 +106,7 @@ fn pack_int(n: i64, out: &mut Vec<u8>) {
 }
 
 /// Packs a table. It is packed as an array if its keys are 1, 2, 3 and so on, without a gap.
-fn pack_table(table: &Table, depth: usize, out: &mut Vec<u8>) -> Result<()> {
+fn pack_table(table: &Table, depth: usize, bytes_max: usize, out: &mut Vec<u8>) -> Result<()> {
     let (mut count, mut max) = (0, Some(0));
     for pair in table.pairs::<Value, Value>() {
         count += 1;
@@ -117,13 +117,13 @@ fn pack_table(table: &Table, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     }
     if max == Some(count) {
         head(out, count, (0x90, 16), [None, Some(0xdc), Some(0xdd)]);
-        return (1..=count).try_for_each(|at| pack(&table.raw_get(at)?, depth + 1, out));
+        return (1..=count).try_for_each(|at| pack(&table.raw_get(at)?, depth + 1, bytes_max, out));
     }
     head(out, count, (0x80, 16), [None, Some(0xde), Some(0xdf)]);
     table.pairs::<Value, Value>().try_for_each(|pair| {
         let (key, value) = pair?;
-        pack(&key, depth + 1, out)?;
-        pack(&value, depth + 1, out)
+        pack(&key, depth + 1, bytes_max, out)?;
+        pack(&value, depth + 1, bytes_max, out)
     })
 }
 

@@ -1,6 +1,7 @@
 //! `CLIENT PAUSE`: for a while, the server holds back either all commands or only those that may write.
 //!
 //! No key expires or is evicted meanwhile, so nothing changes. A pause is local to one node.
+//! The node can hold writes back in the same way ([`Server::hold_writes`]).
 
 use super::Server;
 use super::scripts::declaration;
@@ -19,6 +20,8 @@ pub(crate) struct Pause {
     all: bool,
     /// Clients whose next command waits.
     waiting: Vec<u64>,
+    /// If set, the node holds back each write of at least so many bytes.
+    held_from: Option<usize>,
 }
 
 impl Server {
@@ -34,8 +37,25 @@ impl Server {
         self.pause.until.is_some() || self.scripts.is_waiting()
     }
 
+    /// Lets each write of at least `bytes_min` bytes wait, until a later call allows it. With `None`, none waits.
+    pub fn hold_writes(&mut self, bytes_min: Option<usize>) {
+        if std::mem::replace(&mut self.pause.held_from, bytes_min) != bytes_min {
+            self.wake_paused();
+        }
+    }
+
+    /// True if [`hold_writes`](Self::hold_writes) may have made a client wait.
+    pub(crate) fn has_waiting_writers(&self) -> bool {
+        !self.pause.waiting.is_empty()
+    }
+
     pub(crate) fn end_pause(&mut self) {
-        for id in std::mem::take(&mut self.pause).waiting {
+        (self.pause.until, self.pause.all) = (None, false);
+        self.wake_paused();
+    }
+
+    fn wake_paused(&mut self) {
+        for id in std::mem::take(&mut self.pause.waiting) {
             let Some(client) = self.clients.get_mut(&id) else { continue };
             client.is_paused = false;
             match client.door {
@@ -54,11 +74,16 @@ impl Server {
 
     /// True if the pause holds back this command. A command that will be refused is not held back.
     pub(super) fn holds_back(&mut self, cache: &Cache, client: &mut Client, args: Args) -> bool {
-        if self.pause.until.is_none() || client.user.is_none() || client.monitors {
+        let Pause { until, held_from, .. } = self.pause;
+        if until.is_none() && held_from.is_none() || client.user.is_none() || client.monitors {
             return false;
         }
         let Ok(row) = table::find(args) else { return false };
         let queued = client.queued.as_ref().filter(|_| row.name == "exec");
+        let bytes = queued.map_or(0, |queued| queued.bytes) + args.iter().map(<[u8]>::len).sum::<usize>();
+        if until.is_none() && (client.door == Door::Replica || held_from.is_some_and(|min| bytes < min)) {
+            return false;
+        }
         let waits = self.pause.all
             || queued.is_some_and(|queued| queued.may_write)
             || self.may_write(cache, row, args);

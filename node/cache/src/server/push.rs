@@ -12,6 +12,7 @@ use crate::secrets;
 use crate::tracking::{Invalid, Mode};
 use crate::users::Context;
 use crate::value::Blob;
+use plait_base::budget::Pressure;
 use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -66,6 +67,11 @@ impl Server {
         for (id, pattern) in self.receivers(&message.channel, message.sharded) {
             // A client that is still arriving gets its messages when it has arrived.
             let Some(client) = self.clients.get_mut(&id).filter(|it| it.resuming.is_none()) else { continue };
+            // Each subscriber gets a copy.
+            if !self.budget.admits((client.out.bytes.len() + message.text.len()) as u64) {
+                self.disconnect(cache, id);
+                continue;
+            }
             write_message(&mut client.out, message, pattern.as_deref());
             self.hand_out(cache, id);
         }
@@ -89,7 +95,7 @@ impl Server {
         }
         let keys_max = match self.config.number("tracking-table-max-keys") {
             // If no client uses tracking any more, the table of tracked keys is emptied gradually.
-            _ if self.tracking.is_empty() => 0,
+            _ if self.tracking.is_empty() || self.budget.pressure() > Pressure::Low => 0,
             0 => usize::MAX,
             some => some as usize,
         };

@@ -12,7 +12,7 @@ use crate::args::{Args, Pipeline};
 use crate::cache::{Cache, Mark};
 use crate::client::Client;
 use crate::command::{Cx, Row, flag};
-use crate::fail::{Done, Fail, OUT_OF_MEMORY};
+use crate::fail::{Done, Fail};
 use crate::lua::{self, Ask, Job, Machine, Run, Tell};
 use crate::table;
 use crate::users::Context;
@@ -405,7 +405,7 @@ impl Cx<'_> {
                 return Err(Fail::new("ERR Can not execute a script with write flag using *_ro command."));
             }
             if self.server.is_full && !declared.allow_oom {
-                return Err(OUT_OF_MEMORY);
+                return Err(self.server.out_of_memory());
             }
         }
         let script = Running {
@@ -441,13 +441,21 @@ impl Cx<'_> {
                 Ask::Done(done) => break Some(done),
                 Ask::Command { mut words, three } => {
                     let mut answer = Reply::new(three);
+                    answer.allow(self.client.spare_bytes);
                     let args = words.take_next().expect("it is one command");
                     self.call_from_script(&script, args, &mut answer);
                     if script.mark.is_some_and(|mark| self.cache.bytes_since(&mark) > CHANGES_BYTES_MAX) {
                         script.stop = Some("The script has changed too much.");
                     }
+                    if script.mark.is_some_and(|mark| !self.may_have_changed(&mark)) {
+                        script.stop = Some(
+                            "The script has changed more than the node's memory allows (host.memory_bytes_max).",
+                        );
+                    }
                     if answer.is_too_large() {
-                        script.stop = Some("The answer to a command of the script is too large.");
+                        script.stop = Some(
+                            "The answer to a command of the script is too large (host.memory_bytes_max).",
+                        );
                     }
                     Tell::Answer(answer.bytes)
                 }
@@ -547,7 +555,7 @@ impl Cx<'_> {
         // A script that has changed something may go on, even if the memory is full.
         let has_changed = self.wrote != script.wrote;
         if row.has(flag::GROWS) && self.server.is_full && !script.ignores_memory && !has_changed {
-            return Err(OUT_OF_MEMORY);
+            return Err(self.server.out_of_memory());
         }
         Ok(row)
     }

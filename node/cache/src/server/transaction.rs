@@ -4,11 +4,12 @@
 //! Like a long script, a long transaction pauses so that the node can do other work.
 
 use super::Server;
+use super::memory::change_bytes;
 use crate::args::{Args, Pipeline};
 use crate::cache::Cache;
 use crate::client::{Client, Queued};
 use crate::command::{Cx, Row, flag};
-use crate::fail::{ABORTED, Done, Fail, OUT_OF_MEMORY};
+use crate::fail::{ABORTED, Done, Fail};
 use crate::users::Context;
 use plait_wire::resp::Reply;
 use std::collections::VecDeque;
@@ -31,13 +32,18 @@ impl Server {
             return Err(Fail::new("ERR Command not allowed inside a transaction"));
         }
         if self.is_full {
-            return Err(OUT_OF_MEMORY);
+            return Err(self.out_of_memory());
         }
         let command = args.to_pipeline();
         queued.bytes += COMMAND_BYTES + command.bytes.len();
         if queued.bytes > self.config.queued_bytes_max {
             queued.commands = VecDeque::new();
             return Err(Fail::new("ERR the transaction is larger than 'client-query-buffer-limit'"));
+        }
+        queued.change_bytes += change_bytes(args);
+        if let Err(fail) = self.admit_change(queued.change_bytes) {
+            queued.commands = VecDeque::new();
+            return Err(fail);
         }
         queued.grows |= row.has(flag::GROWS);
         queued.may_write |= self.may_write(cache, row, args);
@@ -68,7 +74,7 @@ impl Server {
             return Err(ABORTED);
         }
         if queued.grows && cx.server.is_full {
-            let why = &OUT_OF_MEMORY.0;
+            let why = cx.server.out_of_memory().0;
             return Err(Fail::from(format!("EXECABORT Transaction discarded because of: {why}")));
         }
         if dirty {

@@ -35,6 +35,14 @@ impl Member {
         self.group.needless_below = below.min(self.group.applied);
     }
 
+    pub fn log_bytes_after(&self, index: Index) -> u64 {
+        self.group.raw.store().bytes_after(index)
+    }
+
+    pub fn log_memory_bytes(&self) -> u64 {
+        self.group.raw.store().memory_bytes()
+    }
+
     /// At a tick: cuts entries that no member needs any more, and removes old entries from memory.
     pub(super) fn tick_old_entries(&mut self, now: Now) {
         let memory_bytes = self.config.log_memory_bytes;

@@ -93,7 +93,7 @@ knobs! {
     "cache.auth" cache.auth: "clients of the cache need a password; off = nobody does, on this machine only";
     "cache.password" cache.password: "password of the cache's user `default`";
     "cache.tls" cache.tls: "the cache's ports also take clients with TLS, if SQL does; the certificate is the same";
-    "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it `async` databases lose unused keys, then writes get OOM; 0 = no bound";
+    "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it `async` databases lose unused keys, then writes get OOM; 0 = its share of host.memory_bytes_max";
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
     "files.directory" files.directory: "where they are mounted; set for a cluster, it gets one directory for each node";
@@ -106,7 +106,7 @@ knobs! {
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
     "sql.database" sql.database: "name of the database that exists from the start";
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
-    "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = from the machine, 0 = no bound";
+    "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = a share of host.memory_bytes_max, 0 = no bound";
     "sql.innodb_snapshot_isolation" sql.snapshot_isolation: "a write fails (1213) rather than act on a row that is newer than its snapshot; off = as in MySQL, updates can be lost";
     "sql.tls" sql.tls: "offer TLS to the clients of SQL";
     "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";
@@ -135,21 +135,22 @@ knobs! {
     "limits.files_window_bytes" limits.files_window_bytes: "bytes of contents on their way to one peer, at first and on a slow link";
     "limits.files_merged_extents_min" limits.files_merged_extents_min: "small writes to a file that are merged into one in the background; 0 = never";
     "limits.segment_bytes" limits.segment_bytes: "bytes of one segment of the log";
-    "limits.log_bytes_max" limits.log_bytes_max: "bytes of log that are kept for a node which missed them";
+    "limits.log_bytes_max" limits.log_bytes_max: "bytes of log that are kept for a node which missed them, and at which writers of cache and files wait for a checkpoint";
     "limits.log_refill_bytes_max" limits.log_refill_bytes_max: "the same for a node that is sent all data";
     "limits.log_memory_bytes" limits.log_memory_bytes: "bytes of the newest log that are kept in memory";
     "limits.chunk_bytes" limits.chunk_bytes: "bytes of one snapshot chunk";
     "limits.step_work_max" limits.step_work_max: "units of work between two looks at what is more urgent";
     "limits.sessions_max" limits.sessions_max: "sessions of this node";
-    "limits.held_bytes_max" limits.held_bytes_max: "bytes of rows that all statements under way may keep, to sort or group them (1038 beyond it)";
+    "limits.held_bytes_max" limits.held_bytes_max: "bytes of rows that all statements under way may keep, to sort or group them (1038 beyond it); 0 = as host.memory_bytes_max allows";
     "limits.tombstones_kept" limits.tombstones_kept: "deleted rows beyond which the nodes purge those that no open transaction needs";
     "limits.purge_interval" limits.purge_interval: "time between two such purges; a node that misses ten is not waited for";
     "limits.store.tombstone_seqnos_max" limits.store.tombstone_seqnos_max: "seqnos a tombstone is kept (alike on all nodes)";
     "limits.store.tombstone_bytes_max" limits.store.tombstone_bytes_max: "bytes of kept tombstones' keys (alike on all nodes)";
-    "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes that any transaction may write; from 64MiB on, more if memory allows (alike on all nodes)";
+    "limits.store.writeset_bytes_max" limits.store.writeset_bytes_max: "bytes that a transaction may write; from 64MiB on, up to 2GiB as memory allows (alike on all nodes)";
     "limits.store.id_block" limits.store.id_block: "most ids that a slot reserves at a time (alike on all nodes)";
 
     "host.cores" host.cores: "processors on which the node and its programs of the site run; 0 = all";
+    "host.memory_bytes_max" host.memory_bytes_max: "memory of the whole node, on which rows, cache, files and requests draw; auto = from the machine, 0 = no bound";
     "host.inbox_max" host.inbox_max: "inputs of one kind that wait for the machine; beyond it the sender waits";
     "host.wake_inputs_max" host.wake_inputs_max: "inputs taken before what they cause is done";
     "host.disk_queue_bytes_max" host.disk_queue_bytes_max: "bytes that wait for the log's disk; beyond it no request is taken";

@@ -169,6 +169,7 @@ fn every_limit_has_a_key() {
         writeset_piece_bytes: _,
         purge_interval: _,
         capacity: _,
+        budget: _,
         store:
             Settings { tombstone_seqnos_max: _, tombstone_bytes_max: _, writeset_bytes_max: _, id_block: _ },
     } = Limits::default();

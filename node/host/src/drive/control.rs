@@ -111,6 +111,7 @@ impl Drive {
             reach: self.parts.replica.reach(),
             receiving: self.parts.replica.receiving(),
             state_bytes: self.parts.replica.state_bytes(),
+            memory: self.parts.replica.memory_status(),
             peers,
             disk: self.parts.files.figures(),
             requests: self.requests,

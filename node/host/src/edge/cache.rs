@@ -19,6 +19,7 @@ use crate::peers::{CacheRoute, Tunnels};
 use crate::shim::Cuts;
 use crate::task;
 use plait_base::Slot;
+use plait_base::budget::Pressure;
 use plait_proto::channel::Socket;
 use plait_proto::relay::{Carried, Relay};
 use plait_proto::tunnel::splice;
@@ -29,13 +30,11 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::sync::Semaphore;
+
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
-/// Maximum total size of the commands that one port buffers for clients that do not read their answers.
-const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
 /// How long a new connection waits for a primary, and how long one attempt to connect to that node may take. Both
 /// grow with the timing scale.
 const PRIMARY_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -71,12 +70,12 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
         },
         outgoing: Arc::clone(&shared.replica_places),
         brake: Brake::default(),
-        input_room: Semaphore::new(UNREAD_INPUT_BYTES_MAX),
     });
     task::spawn_in(tasks, async move {
         loop {
             let (stream, from) = door.accept().await;
-            let Some(place) = port.enter(&port.places) else {
+            let has_memory = port.doors.budget.pressure() < Pressure::Critical;
+            let Some(place) = has_memory.then(|| port.enter(&port.places)).flatten() else {
                 refuse(stream).await;
                 continue;
             };
@@ -128,8 +127,6 @@ struct Port {
     /// accepts as many clients as the primary does.
     outgoing: Arc<Places>,
     brake: Brake,
-    /// The part of [`UNREAD_INPUT_BYTES_MAX`] that is free.
-    input_room: Semaphore,
 }
 
 impl Port {

@@ -17,10 +17,10 @@ mod timing;
 pub mod tls;
 pub mod traffic;
 
-use super::Shared;
 use super::accept::Door;
 use super::brake::Brake;
 use super::places::{Place, Places};
+use super::{Shared, watch_memory};
 use crate::config::{Config, Host, Sql};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::lines::{Lines, SLOW_LOG};
@@ -29,6 +29,7 @@ use crate::sys;
 use crate::task;
 use columns::{Shape, column};
 use kill::Kill;
+use plait_base::budget::Pressure;
 use plait_base::{ClusterId, Slot};
 use plait_sql::{self as store, Charset};
 use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Okay, Param, Stored, auth};
@@ -52,6 +53,8 @@ const VERSION: &str = "8.0.42-plait";
 /// Largest buffer that is kept for the next reply.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 const SCRATCH_BYTES: usize = 32 << 10;
+/// A value of a request is copied about so many times on its way into a row.
+const REQUEST_COPIES: u64 = 6;
 /// Estimated overhead of a row in addition to its cells, in bytes.
 const ROW_BYTES: usize = 8;
 /// `LAST_WORDS_MAX` is how long a refused client may take to read the error. `REFUSALS_MAX` limits the number
@@ -132,7 +135,9 @@ impl MysqlDoor {
             shared.doors.traffic.connections.add(1);
             let number = next;
             next = next.checked_add(3).unwrap_or(first);
-            let Some(place) = shared.places.enter(number, shared.doors.session()) else {
+            let has_memory = shared.doors.budget.pressure() < Pressure::Critical;
+            let place = has_memory.then(|| shared.places.enter(number, shared.doors.session()));
+            let Some(place) = place.flatten() else {
                 // If many connections arrive at once, some are closed without an error message, to save file descriptors.
                 let Ok(permit) = refusals.clone().try_acquire_owned() else { continue };
                 let mut out = Vec::new();
@@ -164,6 +169,9 @@ impl MysqlDoor {
     }
 
     fn too_many(&self) -> String {
+        if self.doors.budget.pressure() == Pressure::Critical {
+            return self.doors.budget.refusal("Too many connections: another one", "Close idle connections");
+        }
         format!("Too many connections: {} are open (host.sql_connections_max)", self.places.clients_max())
     }
 }
@@ -298,11 +306,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 timeout_at(login_end, self.stream.secure(acceptor, &early)).await??;
             }
             let read = if self.logged_in {
-                let silence_max = self.silence_max();
+                let (silence_max, held) = (self.silence_max(), self.conn.held_bytes());
                 tokio::select! {
                     biased;
                     read = read(&mut self.stream, &mut self.conn) => read,
                     () = self.silence.lasts(silence_max) => return self.leave().await,
+                    error = watch_memory(&shared.doors.budget, held), if held > 0 => return Err(error),
                     answer = self.answers.recv() => {
                         // No command is running, so a message from the machine can only mean that the session has ended.
                         self.over |= matches!(answer, Some(Answer::Hangup { .. }) | None);
@@ -321,9 +330,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             };
             match read? {
                 0 => return Ok(()),
-                bytes => shared.doors.traffic.bytes_received.add(bytes),
+                bytes => self.received(bytes),
             }
             self.silence.heard = true;
+        }
+    }
+
+    /// Counts bytes that were read, and refuses their request if the node can't spare the memory for it.
+    fn received(&mut self, bytes: usize) {
+        let Doors { traffic, budget, .. } = &self.shared.doors;
+        traffic.bytes_received.add(bytes);
+        let held = self.conn.held_bytes() as u64;
+        if held > budget.modest_bytes() && !budget.admits(REQUEST_COPIES * held) {
+            let why = budget.refusal("The request", "Send less at once");
+            self.conn.break_off(plait_wire::mysql::Error::NoMemory { why });
         }
     }
 
@@ -364,7 +384,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             while sent < self.out.len() {
                 let end = self.out.len().min(sent + BLOCK_BYTES);
                 let late = |_| io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time");
-                timeout(within, self.stream.write_all(&self.out[sent..end])).await.map_err(late)??;
+                tokio::select! {
+                    biased;
+                    written = timeout(within, self.stream.write_all(&self.out[sent..end])) => written.map_err(late)??,
+                    error = watch_memory(&self.shared.doors.budget, self.out.len()) => return Err(error),
+                }
                 sent = end;
             }
             if self.stream.buffers() {
@@ -489,7 +513,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 read = read(&mut self.stream, &mut self.conn), if ahead => {
                     match read? {
                         0 => return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the client went away")),
-                        bytes => self.shared.doors.traffic.bytes_received.add(bytes),
+                        bytes => self.received(bytes),
                     }
                 }
             }

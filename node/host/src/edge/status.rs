@@ -3,7 +3,8 @@
 use super::health::{self, Service};
 use crate::inbox::{Account, PeerAccount};
 use plait_base::MemberId;
-use plait_proto::status::{CacheRole, Lease, NodeStatus, Peer, Promises, Reads};
+use plait_proto::status::{CacheRole, Lease, Memory, NodeStatus, Peer, Promises, Reads};
+use plait_replica::MemoryStatus;
 
 fn or_none(value: Option<impl ToString>) -> String {
     value.map_or("none".to_owned(), |value| value.to_string())
@@ -15,6 +16,28 @@ fn list(members: &[MemberId]) -> String {
 
 fn peer(peer: &PeerAccount) -> Peer {
     Peer { up: peer.up, frames_sent: peer.frames, frames_dropped: peer.dropped, fault: peer.rule.to_string() }
+}
+
+fn memory(parts: MemoryStatus, status: &plait_replica::Status) -> Memory {
+    let MemoryStatus { budget, used, is_short, old_versions, sessions, cache_share, files, files_max, log } =
+        parts;
+    let (rows, cache, cache_max) = (status.memory.bytes, status.cache.bytes, status.cache.bytes_max);
+    let other = used.saturating_sub(rows + old_versions + sessions + cache + files + log);
+    Memory {
+        budget,
+        used,
+        short: is_short,
+        rows,
+        old_versions,
+        sessions,
+        cache,
+        cache_max,
+        cache_share,
+        files,
+        files_max,
+        log,
+        other,
+    }
 }
 
 pub fn of(account: &Account) -> NodeStatus {
@@ -77,6 +100,7 @@ pub fn of(account: &Account) -> NodeStatus {
         sql_memory_bytes: status.memory.bytes,
         sql_memory_bytes_max: status.memory.bytes_max.unwrap_or(0),
         sql_memory_full: status.memory.is_full,
+        memory: account.memory.map(|parts| memory(parts, status)),
         cache_role: if cache.primary { CacheRole::Primary } else { CacheRole::Replica },
         cache_applied: cache.applied,
         cache_chain: format!("{:016x}", cache.chain),

@@ -66,7 +66,7 @@ impl Queue {
         }
         inner.bytes += bytes.len();
         inner.frames.push_back(Waiting { due, bytes });
-        while inner.frames.len() > self.frames_max || inner.bytes > self.bytes_max {
+        while inner.frames.len() > self.frames_max || inner.bytes > self.bytes_max && inner.frames.len() > 1 {
             let oldest = inner.frames.pop_front().expect("a queue over its bound has a frame");
             inner.bytes -= oldest.bytes.len();
             inner.figures.overrun += 1;

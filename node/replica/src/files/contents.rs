@@ -25,6 +25,7 @@ use crate::api::{Limits, Output};
 use crate::event::Event;
 use crate::mail::Frame;
 use crate::node::Replica;
+use crate::pressure::QUEUE_PARTS;
 use assembly::Assembly;
 use message::Piece;
 use outbox::Outbox;
@@ -175,7 +176,9 @@ impl Replica {
     fn chunk_arrived(&mut self, from: Slot, Piece { name, bytes, confirm, .. }: Piece) {
         let contents = &mut self.files.contents;
         contents.missing.learn(from, &name, false);
-        if contents.keeping_bytes > KEEPING_BYTES_MAX {
+        if contents.keeping_bytes as u64
+            > self.config.limits.budget.part(QUEUE_PARTS).min(KEEPING_BYTES_MAX as u64)
+        {
             return;
         }
         // A chunk that is here already goes to the disk too, which verifies its copy before a write relies on it.

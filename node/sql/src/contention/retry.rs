@@ -136,7 +136,6 @@ impl Session {
         working: &mut Working,
         is_long: bool,
         request: &str,
-        store: &Store,
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Result<RowLock, Error> {
@@ -158,10 +157,6 @@ impl Session {
             if is_long || taken.is_err() {
                 listed.runs(request);
             }
-        }
-        if txn.has_touched() {
-            let memory = || local.queues.transactions().map(|(_, it)| it.memory_bytes).sum();
-            store.admit_transaction(txn.bytes(), memory)?;
         }
         match taken {
             Ok(()) => Ok(RowLock::Held),

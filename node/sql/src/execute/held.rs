@@ -2,6 +2,8 @@
 
 use crate::execute::Cx;
 use crate::expr::ColumnId;
+use crate::session::memory::WRITE_FEWER;
+use plait_base::Budget;
 use plait_base::codec::{Reader, Writer};
 use plait_base::map::Map;
 use plait_store::key::Key;
@@ -11,50 +13,96 @@ use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-/// Default memory limit for all running statements of a node: 256 MiB.
-const HELD_BYTES_MAX: u64 = 256 << 20;
-/// Memory limit for one operator: 128 MiB, so that it can sort 64 MiB of rows by all their columns. It is half of the
-/// node's limit if that is more.
-const KEPT_BYTES_MAX: u64 = 128 << 20;
-/// The node's account is updated in steps of this size, in bytes.
+/// Maximum number of tokens of a request, unless `limits.held_bytes_max` allows more, and the memory that each takes.
+const PARTS_MAX: u64 = 1 << 20;
+const PART_BYTES: u64 = 256;
+/// So many tokens are never refused for want of memory.
+const USUAL_PARTS: u64 = 4096;
+/// Memory limit for one operator, because positions in a list of rows have 32 bits.
+const KEPT_BYTES_MAX: u64 = 2 << 30;
+/// The accounts are updated in steps of this size, in bytes.
 const TELL_BYTES: u64 = 64 << 10;
 
-/// The bytes that all running statements of a node hold, and their limit. The rows that they will write are counted apart.
-#[derive(Debug, Clone)]
-pub(crate) struct Held(Arc<([AtomicU64; 2], u64)>);
+/// The bytes that the statements of one session hold.
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Held(Arc<Account>);
 
-impl Default for Held {
-    fn default() -> Held {
-        Held::new(HELD_BYTES_MAX)
-    }
+#[derive(Debug, Default)]
+struct Account {
+    bytes: AtomicU64,
+    node: Arc<Node>,
+}
+
+#[derive(Debug, Default)]
+struct Node {
+    /// The bytes that all statements hold, without the rows that they will write.
+    bytes: AtomicU64,
+    /// The value of `limits.held_bytes_max`; 0 if only the budget limits them.
+    max: u64,
+    budget: Budget,
 }
 
 impl Held {
-    pub fn new(max: u64) -> Held {
-        Held(Arc::new((Default::default(), max)))
+    pub fn new(max: u64, budget: Budget) -> Held {
+        Held::on(Arc::new(Node { bytes: AtomicU64::new(0), max, budget }))
     }
 
-    /// Maximum number of tokens of a request, and of operators of a statement. Each takes about 256 bytes until the
-    /// statement ends.
-    pub fn parts_max(&self) -> usize {
-        (self.0.1.max(HELD_BYTES_MAX) / 256) as usize
+    fn on(node: Arc<Node>) -> Held {
+        Held(Arc::new(Account { bytes: AtomicU64::new(0), node }))
     }
 
-    /// Returns whether this and `other` are the same account.
-    pub fn is(&self, other: &Held) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
+    /// Makes this an account on the node of `other`, unless it is one.
+    pub fn join(&mut self, other: &Held) {
+        if !Arc::ptr_eq(&self.0.node, &other.0.node) {
+            *self = Held::on(Arc::clone(&other.0.node));
+        }
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.0.bytes.load(Relaxed)
+    }
+
+    pub fn max(&self) -> u64 {
+        self.0.node.max
+    }
+
+    pub fn budget(&self) -> &Budget {
+        &self.0.node.budget
+    }
+
+    /// Refuses a request with too many tokens, or a statement with too many operators. `what` is for the fixed limit.
+    pub fn admit_parts(&self, what: &'static str, got: u64) -> Result<(), Error> {
+        let max = (self.max() / PART_BYTES).max(PARTS_MAX);
+        if got > max {
+            return Err(Error::TooLarge { what, got, max });
+        }
+        // Lists that grow are copied.
+        self.admit(
+            2 * got.saturating_sub(USUAL_PARTS) * PART_BYTES,
+            "The statement",
+            "Send shorter statements",
+        )
+    }
+
+    /// Fails with error 1041 unless a request may hold so many bytes.
+    #[inline]
+    pub fn admit(&self, bytes: u64, what: &str, remedy: &str) -> Result<(), Error> {
+        if self.budget().admits(bytes) {
+            return Ok(());
+        }
+        Err(Error::Sql { code: 1041, state: "HY000", message: self.budget().refusal(what, remedy) })
     }
 }
 
-/// The bytes that one operator holds. Both its own limit and the node's apply.
+/// The bytes that one operator holds.
 #[derive(Debug)]
 pub struct Kept {
     bytes: u64,
-    /// The part of them that the node's account knows of.
+    /// The part of them that the accounts know of.
     told: u64,
     held: Held,
-    /// For rows that will be written: the limit for those of all statements. It replaces the two others.
-    written_max: Option<u64>,
+    /// True for the rows that a statement has found, and will write. `limits.held_bytes_max` does not count them.
+    is_for_writes: bool,
 }
 
 impl Drop for Kept {
@@ -65,19 +113,11 @@ impl Drop for Kept {
 
 impl Kept {
     pub(crate) fn of(held: &Held) -> Kept {
-        Kept { bytes: 0, told: 0, held: held.clone(), written_max: None }
+        Kept { bytes: 0, told: 0, held: held.clone(), is_for_writes: false }
     }
 
-    /// The account for the rows that a statement has found, and will write.
     fn for_writes(cx: &Cx<'_, '_>) -> Kept {
-        let held = cx.env.vars.held.clone();
-        // Positions in a list of rows have 32 bits.
-        let max = (cx.env.store.transactions_bytes_max() / 4).max(held.0.1).min(2 << 30);
-        Kept { bytes: 0, told: 0, held, written_max: Some(max) }
-    }
-
-    fn all(&self) -> &AtomicU64 {
-        &self.held.0.0[usize::from(self.written_max.is_some())]
+        Kept { bytes: 0, told: 0, held: cx.env.vars.held.clone(), is_for_writes: true }
     }
 
     #[inline]
@@ -87,39 +127,36 @@ impl Kept {
     }
 
     fn tell(&mut self) -> Result<(), Error> {
-        let (more, max) = (self.bytes - self.told, self.held.0.1);
-        self.told = self.bytes;
-        let all = self.all().fetch_add(more, Relaxed) + more;
-        let (what, got, own_max) = match self.written_max {
-            Some(max) => (
-                "the memory for rows that are about to be written (from sql.memory_bytes_max), in bytes,",
-                all,
-                max,
-            ),
-            None => (
-                "a result that is sorted or grouped (from limits.held_bytes_max), in bytes,",
-                self.bytes,
-                (max / 2).clamp(KEPT_BYTES_MAX, 2 << 30),
-            ),
-        };
-        if got > own_max {
-            return Err(Error::TooLarge { what, got, max: own_max });
-        }
-        if self.written_max.is_some() || all <= max {
+        let Account { bytes, node } = &*self.held.0;
+        let more = self.bytes - std::mem::replace(&mut self.told, self.bytes);
+        let own = bytes.fetch_add(more, Relaxed) + more;
+        let all = if self.is_for_writes { 0 } else { node.bytes.fetch_add(more, Relaxed) + more };
+
+        let remedy = if self.is_for_writes { WRITE_FEWER } else { "Ask for fewer rows at a time" };
+        let why = if node.max > 0 && all > node.max {
+            format!(
+                "the statements under way on this node keep {} bytes of rows together (limits.held_bytes_max); try again \
+                 later, or ask for fewer rows at a time",
+                node.max
+            )
+        } else if self.bytes > KEPT_BYTES_MAX {
+            format!("one step of a statement keeps at most {KEPT_BYTES_MAX} bytes of rows. {remedy}")
+        } else if !node.budget.admits(own) {
+            node.budget.refusal("the statement", remedy)
+        } else {
             return Ok(());
-        }
-        let message = format!(
-            "Out of sort memory: the statements under way on this node keep {max} bytes of rows together \
-             (limits.held_bytes_max); try again later, or ask for fewer rows at a time"
-        );
-        Err(Error::Sql { code: 1038, state: "HY001", message })
+        };
+        Err(Error::Sql { code: 1038, state: "HY001", message: format!("Out of sort memory: {why}") })
     }
 
     pub fn gone(&mut self, bytes: usize) {
         self.bytes = self.bytes.saturating_sub(bytes as u64);
         if self.told > self.bytes {
-            self.all().fetch_sub(self.told - self.bytes, Relaxed);
-            self.told = self.bytes;
+            let less = std::mem::replace(&mut self.told, self.bytes) - self.bytes;
+            self.held.0.bytes.fetch_sub(less, Relaxed);
+            if !self.is_for_writes {
+                self.held.0.node.bytes.fetch_sub(less, Relaxed);
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The state of a statement's evaluation: its mode, time and zone, its warnings, and its cost so far.
 
 use super::patterns::Patterns;
+use crate::execute::held::Held;
 use plait_base::Wall;
 use plait_store::convert::Mode;
 use plait_store::{Collation, Datum, Error, Fit, Number, Zone};
@@ -46,6 +47,8 @@ pub struct Checks {
     pub warnings: RefCell<Vec<Warning>>,
     /// The last argument of `LAST_INSERT_ID(n)`, which the session remembers.
     pub insert_id: Cell<Option<i64>>,
+    /// The account on which these texts draw; `None` outside a session.
+    pub(crate) held: Option<Held>,
     /// Size of the texts that were created for the current row, in bytes.
     made_bytes: Cell<u64>,
     /// Evaluation steps not yet charged to the budget. The statement must pause after `steps_max` steps.
@@ -146,7 +149,8 @@ impl Checks {
                 max: MADE_BYTES_MAX,
             });
         }
-        Ok(())
+        // A text is copied into the result, and from there into the packet.
+        self.held.as_ref().map_or(Ok(()), |held| held.admit(3 * got, "A row", "Make shorter texts"))
     }
 
     pub fn warn(&self, level: &'static str, code: u16, message: String) {

@@ -6,6 +6,7 @@
 //! when its row is reached; the whole statement is then rolled back.
 //! If the row boundaries are unclear, the text is parsed as a whole,  if it is [`readable`].
 
+use crate::execute::held::Held;
 use crate::parse::cursor::Cursor;
 use crate::parse::delimited::File;
 use crate::parse::load::Mapping;
@@ -155,14 +156,12 @@ fn plain_rows(sql: &str) -> Option<Vec<Vec<Ast>>> {
     None
 }
 
-/// Refuses a text that has more than `max` tokens, because its tree would take too much memory.
-pub fn readable(sql: &str, max: usize) -> Result<(), Error> {
-    let got = if sql.len() <= max { 0 } else { Lexer::new(sql).count() };
-    if got <= max {
-        return Ok(());
-    }
+/// Refuses a text that has so many tokens that its tree would take too much memory.
+pub(crate) fn readable(sql: &str, held: &Held) -> Result<(), Error> {
     let what = "the number of words, values and signs of a request, which `limits.held_bytes_max` limits,";
-    Err(Error::TooLarge { what, got: got as u64, max: max as u64 })
+    // A text has no more tokens than bytes, so most need not be counted.
+    held.admit_parts(what, sql.len() as u64)
+        .or_else(|_| held.admit_parts(what, Lexer::new(sql).count() as u64))
 }
 
 impl Bulk {

@@ -112,13 +112,15 @@ impl Env<'_> {
 
     /// The session's rules for evaluating expressions.
     pub fn checks(&self, strict: bool) -> Checks {
-        Checks::new(
+        let mut checks = Checks::new(
             strict,
             self.vars.mode().conversion(),
             self.vars.zone().clone(),
             self.vars.now(self.ctx),
             0,
-        )
+        );
+        checks.held = Some(self.vars.held.clone());
+        checks
     }
 
     /// A seed for `RAND()` and `UUID()`, which differs for each statement, session and node.

@@ -4,7 +4,7 @@
 //! Invariant: only the last operation commits. If an earlier one fails, the transaction has certainly written nothing.
 
 use crate::session::Job;
-use plait_base::{Bytes, Mono, Seqno};
+use plait_base::{Budget, Bytes, Mono, Seqno};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
 
@@ -12,6 +12,11 @@ use plait_store::{Error, Op, Store, Txn, Verdict};
 pub const PIECE_BYTES: usize = 256 << 10;
 /// A transaction is large if it has written the bytes of so many pieces.
 pub(super) const PIECES_MIN: u64 = 16;
+/// One operation may have one such part of the cluster's lowest budget. A row can't be split, and the leader holds it
+/// about twelve times: in the log, on its way to the disk and to each follower, and in the apply.
+const OPERATION_PARTS: u64 = 48;
+/// The node on which it begins makes so many more copies at the least.
+const OPERATION_COPIES: u64 = 4;
 
 /// A write-set of which a piece waits for its verdict.
 pub(crate) struct Sending {
@@ -22,9 +27,16 @@ pub(crate) struct Sending {
 
 impl Job {
     /// The first operation of a commit; `None` if the transaction has written nothing.
-    pub(super) fn send(&mut self, txn: &Txn, store: &Store, now: Mono) -> Result<Option<Bytes>, Error> {
+    pub(super) fn send(
+        &mut self,
+        txn: &Txn,
+        store: &Store,
+        budget: &Budget,
+        now: Mono,
+    ) -> Result<Option<Bytes>, Error> {
         let Some(set) = txn.write_set(store) else { return Ok(None) };
-        let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64;
+        let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64
+            || txn.bytes() > budget.part(4 * OPERATION_PARTS);
         let mut pieces =
             set.split(if is_large && store.takes_pieces() { self.piece_bytes } else { usize::MAX });
         let largest = pieces.iter().map(Bytes::len).max().unwrap_or(0);
@@ -32,6 +44,11 @@ impl Job {
         if got > max {
             let what = "the size of one operation (limits.store.writeset_bytes_max), in bytes,";
             return Err(Error::TooLarge { what, got, max });
+        }
+        let is_modest = got <= budget.modest_bytes();
+        if !is_modest && (got > budget.part(OPERATION_PARTS) || !budget.admits(got * OPERATION_COPIES)) {
+            let message = budget.refusal("The commit", "Write smaller rows");
+            return Err(Error::Sql { code: 1105, state: "HY000", message });
         }
         if pieces.len() == 1 {
             return Ok(pieces.pop());

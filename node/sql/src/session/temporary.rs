@@ -15,9 +15,6 @@ use plait_store::{
     Done, Error, IdBlocks, Isolation, Op, Settings, StepResult, Store, TableId, Txn, Verdict, op,
 };
 
-/// Maximum size of a session's temporary tables, in bytes.
-const BYTES_MAX: u64 = 256 << 20;
-
 #[derive(Debug, Default)]
 pub struct Temporary(Option<Box<Private>>);
 
@@ -94,14 +91,17 @@ impl Temporary {
         self.0.as_mut().map(|private| &mut private.txn)
     }
 
-    /// Fails if no more rows may be inserted.
-    pub fn has_room(&self) -> Result<(), Error> {
-        if self.store().state_bytes() <= BYTES_MAX {
-            return Ok(());
-        }
-        let message =
-            format!("The temporary tables are full: those of a session hold {BYTES_MAX} bytes at most");
-        Err(Error::Sql { code: 1114, state: "HY000", message })
+    /// The memory of the tables, and of the writes that are not applied yet.
+    pub fn memory_bytes(&self) -> u64 {
+        self.0.as_ref().map_or(0, |private| {
+            let committed = private.committed.as_ref().map_or(0, |op| op.len() as u64);
+            private.store.usage().bytes + private.txn.memory_bytes() / 2 + committed
+        })
+    }
+
+    /// Returns whether the current statement has written a temporary table.
+    pub fn is_writing(&self) -> bool {
+        self.0.as_ref().is_some_and(|private| private.unfinished && private.txn.has_touched())
     }
 
     pub fn new_id(&mut self, table: TableId) -> Result<i64, Stop> {

@@ -199,6 +199,12 @@ impl Vars {
         Vars { has_dense_ids, global_slow_us, counts, ..Vars::new(self.slot) }
     }
 
+    /// The memory of variables, prepared statements, temporary tables, and the rows that statements hold.
+    pub(super) fn memory_bytes(&self) -> u64 {
+        let user = self.user.values().map(size).sum::<usize>() as u64;
+        user + self.prepared_statements.memory_bytes() + self.temporary.memory_bytes() + self.held.bytes()
+    }
+
     /// Gives each `?` a dummy value, so that a prepared statement can be planned before it is executed.
     pub fn fill(&mut self, params: usize) {
         self.params = vec![Datum::Int(1); params];
@@ -350,11 +356,7 @@ impl Vars {
             Datum::Dec(n) => Value::Dec(n.whole_shown()),
             other => other.into_value(),
         };
-        let size = |value: &Value| match value {
-            Value::Text(text) => text.len(),
-            Value::Bytes(bytes) => bytes.len(),
-            _ => 8,
-        };
+
         let name = name.to_ascii_lowercase();
         let others = self.user.iter().filter(|(other, _)| **other != name).map(|(_, value)| size(value));
         let bytes = size(&value) + others.sum::<usize>();
@@ -366,8 +368,18 @@ impl Vars {
         if self.user.len() == USER_VARS_MAX && !self.user.contains_key(&name) {
             return max("the number of user variables", USER_VARS_MAX + 1, USER_VARS_MAX);
         }
+        self.held.admit(bytes as u64, "This session", "Keep less in user variables")?;
         self.user.insert(name, value);
         Ok(())
+    }
+}
+
+/// The bytes of a user variable's value.
+fn size(value: &Value) -> usize {
+    match value {
+        Value::Text(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        _ => 8,
     }
 }
 

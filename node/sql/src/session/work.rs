@@ -106,12 +106,20 @@ impl Session {
         working.spent += u64::from(before.saturating_sub(*budget));
         if !matches!(turn, Turn::Done(Err(Error::Internal { .. }))) {
             let is_long = matches!(turn, Turn::Yield | Turn::Part);
-            match self.take_locks(&mut working, is_long, job.text(), store, local, ctx) {
+            match self.take_locks(&mut working, is_long, job.text(), local, ctx) {
                 Ok(RowLock::Held) => {}
                 Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
                 Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
                 Err(error) => return self.failed(job, working, error, store),
             }
+        }
+        if !matches!(turn, Turn::Done(Err(_)))
+            && let Err(error) = self.admit_memory(&working, local)
+        {
+            if let Some(txn) = working.own.as_ref().or(self.txn.as_ref()) {
+                watch::if_large(txn, Some(job.text()), &mut self.vars);
+            }
+            return self.failed(job, working, error, store);
         }
         if let Turn::Done(Err(Error::Conflict { winner, .. })) = &turn
             && working.tries_left > 0
@@ -332,7 +340,7 @@ impl Session {
             return self.failed(job, working, error, store);
         }
         own.allow_local_inserts(store, |seqno| local.is_own(seqno));
-        match job.send(own, store, ctx.now.mono) {
+        match job.send(own, store, self.vars.held.budget(), ctx.now.mono) {
             Ok(None) => self.finished(job, working, ctx, None),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
             Err(error) => Flow::Fail(error),

@@ -69,6 +69,11 @@ fn unknown(name: &str, where_to: &str) -> Error {
 }
 
 impl PreparedStatements {
+    /// An estimate: a syntax tree takes some dozens of times the bytes of its text.
+    pub fn memory_bytes(&self) -> u64 {
+        32 * self.bytes as u64
+    }
+
     pub fn add(&mut self, prepared: PreparedStatement) -> Result<u32, Error> {
         if self.by_number.len() >= PREPARED_MAX || self.bytes + prepared.bytes > PREPARED_BYTES_MAX {
             let message = format!(

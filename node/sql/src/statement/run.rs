@@ -65,9 +65,6 @@ impl Run {
             if env.vars.read_only && !table.temporary {
                 return refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
             }
-            if table.temporary && matches!(compiled.effect, Effect::Insert(_)) {
-                env.vars.temporary.has_room()?;
-            }
             if env.vars.locals.writing.contains(&(table.info.id, table.temporary)) {
                 let message = format!(
                     "Can't update table '{}' in stored function/trigger because it is already used by statement which \

@@ -8,7 +8,8 @@ use proptest::prelude::*;
 fn announce(cluster: &mut Cluster, versions: [Versions; 3], capacities: [Capacity; 3]) {
     for at in [0, 1, 2, 0, 1, 2] {
         let store = &cluster.nodes[at].store;
-        if let Some(edit) = store.versions_edit(slot(at as u8 + 1), versions[at], capacities[at], false) {
+        if let Some(edit) = store.versions_edit(slot(at as u8 + 1), versions[at], capacities[at], None, false)
+        {
             cluster.order(Op::Edit(edit).encode());
         }
     }
@@ -89,6 +90,42 @@ fn an_upgraded_store_gets_a_limit_above_what_it_holds() {
     assert_eq!(cluster.nodes[0].store.usage().bytes_max, first.bytes_max, "a restart does not raise it");
     announce(&mut cluster, [Versions::BUILD; 3], [Capacity::UNLIMITED; 3]);
     assert_eq!(cluster.nodes[0].store.usage().bytes_max, None);
+}
+
+#[test]
+fn a_store_that_is_upgraded_keeps_room_under_a_smaller_offer() {
+    let (mut cluster, _) = filled();
+    let offer = |bytes| [Capacity { bytes, is_chosen: false }; 3];
+    let (older, bytes) = (Versions { protocol: 8, rules: 2 }, cluster.nodes[0].store.usage().bytes);
+    announce(&mut cluster, [older; 3], offer(10 * bytes));
+    let mut session = cluster.session(1);
+    done(&mut cluster, &mut session, "INSERT INTO t SELECT id + 100, n, body FROM t");
+
+    announce(&mut cluster, [Versions::BUILD; 3], offer(100));
+    let usage = cluster.nodes[0].store.usage();
+    assert!((usage.bytes + 5000..3 * bytes).contains(&usage.bytes_max.unwrap()), "{usage:?}");
+}
+
+#[test]
+fn the_lowest_budget_limits_a_transaction_on_every_node() {
+    let (mut cluster, mut session) = filled();
+    for at in [0, 1, 2, 0] {
+        let (store, budget) = (&cluster.nodes[at].store, Some([1 << 30, 1 << 20, 1 << 30][at]));
+        let edit =
+            store.versions_edit(slot(at as u8 + 1), Versions::BUILD, Capacity::UNLIMITED, budget, false);
+        cluster.order(Op::Edit(edit.expect("an announcement, or the agreement")).encode());
+    }
+    let budget = plait_base::Budget::new(1 << 30, 0, Default::default);
+    budget.follow(cluster.nodes[0].store.lowest_budget(), 0);
+    cluster.nodes[0].local = Local::new(slot(1)).with_budget(budget);
+
+    done(&mut cluster, &mut session, "BEGIN");
+    done(&mut cluster, &mut session, "UPDATE t SET n = 2");
+    let refusal = sql(&mut cluster, &mut session, "UPDATE t SET body = REPEAT('b', 60000)").unwrap_err();
+    assert!(refusal.to_string().contains("host.memory_bytes_max"), "{refusal}");
+    done(&mut cluster, &mut session, "COMMIT");
+    assert_eq!(code(&mut cluster, &mut session, "DELETE FROM t WHERE n = 2 AND LENGTH(body) = 1000"), 0);
+    assert!(cluster.nodes[2].store.usage().bytes < 5000, "only the refused statement was undone");
 }
 
 fn statement() -> impl Strategy<Value = String> {

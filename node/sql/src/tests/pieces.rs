@@ -76,15 +76,13 @@ fn a_piece_without_a_verdict_is_a_definite_no_and_is_purged() {
 }
 
 #[test]
-fn beyond_its_setting_a_write_set_needs_the_new_rules_and_memory() {
+fn beyond_its_setting_a_write_set_needs_the_new_rules() {
     let mut cluster = Cluster::with(&[]);
-    let refusal = |cluster: &Cluster, bytes: u64, memory: u64| {
-        cluster.nodes[0].store.admit_transaction(bytes, || memory).err().map(|error| error.to_string())
+    let refusal = |cluster: &Cluster, bytes: u64| {
+        cluster.nodes[0].store.admit_transaction(bytes).err().map(|error| error.to_string())
     };
-    assert!(refusal(&cluster, 65 << 20, 0).unwrap().contains("limits.store.writeset_bytes_max"));
+    assert!(refusal(&cluster, 65 << 20).unwrap().contains("limits.store.writeset_bytes_max"));
     limit(&mut cluster, 1 << 30);
-    assert_eq!(refusal(&cluster, 64 << 20, u64::MAX), None);
-    assert_eq!(refusal(&cluster, 2 << 30, 1 << 30), None);
-    assert!(refusal(&cluster, 65 << 20, 2 << 30).unwrap().contains("sql.memory_bytes_max"));
-    assert!(refusal(&cluster, 3 << 30, 0).unwrap().contains("limits.store.writeset_bytes_max"));
+    assert_eq!(refusal(&cluster, 2 << 30), None);
+    assert!(refusal(&cluster, 3 << 30).unwrap().contains("limits.store.writeset_bytes_max"));
 }

@@ -90,7 +90,10 @@ impl Txn {
                     part.moved(&key, undone.as_deref(), now.as_deref());
                     continue;
                 }
-                None => part.writes.remove(&key).and_then(|write| write.now),
+                None => part.writes.remove(&key).and_then(|write| {
+                    self.replaced_bytes -= write.base.map_or(0, |row| row.len() as u64);
+                    write.now
+                }),
             };
             part.moved(&key, undone.as_deref(), None);
         }

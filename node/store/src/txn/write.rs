@@ -75,7 +75,7 @@ impl Txn {
             return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
         }
         self.bytes += key.len() as u64 + now.as_ref().map_or(0, |row| row.len() as u64) + 16;
-        store.admit_transaction(self.bytes, || self.memory_bytes())?;
+        store.admit_transaction(self.bytes)?;
         // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
         if self.bytes > store.room() {
             let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
@@ -99,6 +99,7 @@ impl Txn {
                 now.as_deref(),
             ],
         );
+        self.replaced_bytes += found.row.as_ref().filter(|_| !found.own).map_or(0, |row| row.len() as u64);
         let part = self.part(info);
         let before = if found.own {
             let write = part.writes.get_mut(&key).expect("it was found in the overlay");

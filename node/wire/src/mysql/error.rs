@@ -17,6 +17,8 @@ pub enum Error {
     OldClient,
     #[error("malformed {what}: {why}; the connection is closed, open another")]
     Malformed { what: &'static str, why: &'static str },
+    #[error("{why}; the connection is closed, open another")]
+    NoMemory { why: String },
 }
 
 impl Error {
@@ -28,6 +30,7 @@ impl Error {
             Error::Handshake { .. } => (1043, "08S01"),
             Error::OldClient => (1251, "08004"),
             Error::Malformed { .. } => (1835, "HY000"),
+            Error::NoMemory { .. } => (1041, "HY000"),
         }
     }
 }

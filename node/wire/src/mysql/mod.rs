@@ -157,6 +157,8 @@ pub struct Connection {
     let_in: bool,
     /// An error that ends the connection once all earlier packets are processed.
     broken: Option<Error>,
+    /// The error for the request that is being dropped.
+    breaking: Option<Error>,
     /// Sequence number of the next packet in either direction.
     seq: u8,
     salt: [u8; SALT_BYTES],
@@ -193,6 +195,7 @@ impl Connection {
             held: Vec::new(),
             let_in: false,
             broken: None,
+            breaking: None,
             seq: 0,
             salt: auth::salt(hello.salt),
             caps: 0,
@@ -238,6 +241,9 @@ impl Connection {
                 return self.held.extend_from_slice(bytes);
             }
             match self.packets.take(&mut bytes) {
+                Ok(Some(packet)) if self.breaking.is_some() => {
+                    (self.seq, self.broken) = (packet.next_seq, self.breaking.take());
+                }
                 Ok(Some(packet)) => self.waiting.push_back(packet),
                 Ok(None) => {}
                 Err(why) => self.broken = Some(why),
@@ -258,6 +264,21 @@ impl Connection {
             && self.waiting.is_empty()
             && self.held.is_empty()
             && self.packets.idle()
+    }
+
+    /// The bytes of requests that the connection has received, and still holds.
+    pub fn held_bytes(&self) -> usize {
+        let waiting = self.waiting.iter().map(|packet| packet.body.len()).sum::<usize>();
+        self.packets.open_bytes() + waiting + self.statements.long_bytes
+    }
+
+    /// Drops the newest request. Once the client has sent all of it, it gets this error, and the connection ends.
+    pub fn break_off(&mut self, why: Error) {
+        self.packets.skip();
+        match self.waiting.pop_back_if(|_| self.packets.idle()) {
+            Some(packet) => (self.seq, self.broken) = (packet.next_seq, Some(why)),
+            None => self.breaking = Some(why),
+        }
     }
 
     /// Ends the connection with an error while no command is in progress. The client reads the error as the

@@ -38,12 +38,14 @@ pub struct Packets {
     at: At,
     /// The incomplete packet; `None` between packets.
     open: Option<Packet>,
+    /// True if the bytes of packets are dropped.
+    is_skipping: bool,
 }
 
 impl Packets {
     /// `bytes_max` is the maximum size of a packet with all its parts.
     pub fn new(bytes_max: usize) -> Packets {
-        Packets { bytes_max, header: [0; 4], at: At::Header { have: 0 }, open: None }
+        Packets { bytes_max, header: [0; 4], at: At::Header { have: 0 }, open: None, is_skipping: false }
     }
 
     /// Removes bytes from the front of `bytes` until a packet is complete or no bytes are left.
@@ -70,6 +72,9 @@ impl Packets {
                         packet.head = Some(first);
                         now = after;
                     }
+                    if self.is_skipping {
+                        now = &[];
+                    }
                     if *left == 0 && *last && packet.body.is_empty() {
                         // Most packets arrive in one piece, so reserve exactly the memory needed.
                         packet.body.reserve_exact(now.len());
@@ -91,6 +96,17 @@ impl Packets {
     /// Changes the maximum packet size. The new limit applies starting with the next header.
     pub fn set_bytes_max(&mut self, bytes_max: usize) {
         self.bytes_max = bytes_max;
+    }
+
+    /// Drops the bytes of the incomplete packet, and of all further ones. Their ends are still found.
+    pub fn skip(&mut self) {
+        self.is_skipping = true;
+        self.open.iter_mut().for_each(|packet| packet.body = Vec::new());
+    }
+
+    /// The received bytes of the incomplete packet.
+    pub fn open_bytes(&self) -> usize {
+        self.open.as_ref().map_or(0, |packet| packet.body.len())
     }
 
     /// Returns true if no packet is partly received.

@@ -34,7 +34,7 @@ struct Statement {
 #[derive(Debug, Default)]
 pub struct Statements {
     known: BTreeMap<u32, Statement>,
-    long_bytes: usize,
+    pub long_bytes: usize,
     /// True if the data from COM_STMT_SEND_LONG_DATA exceeds the size limit. The next execution is then refused.
     too_long: bool,
 }

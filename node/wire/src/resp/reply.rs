@@ -8,16 +8,28 @@ const BYTES_MAX: usize = 1 << 30;
 
 /// The encoded answers to one or more commands. In RESP2, each RESP3 type is written in a form that older
 /// clients understand.
-#[derive(Debug, Default, Clone)]
+#[derive(Debug, Clone)]
 pub struct Reply {
     pub bytes: Vec<u8>,
     /// True if the client has switched to RESP3 with `HELLO 3`.
     pub three: bool,
+    bytes_max: usize,
+}
+
+impl Default for Reply {
+    fn default() -> Reply {
+        Reply::new(false)
+    }
 }
 
 impl Reply {
     pub fn new(three: bool) -> Reply {
-        Reply { bytes: Vec::new(), three }
+        Reply { bytes: Vec::new(), three, bytes_max: BYTES_MAX }
+    }
+
+    /// Lets the reply grow by at most so many bytes more, within the fixed limit.
+    pub fn allow(&mut self, bytes: u64) {
+        self.bytes_max = bytes.saturating_add(self.bytes.len() as u64).min(BYTES_MAX as u64) as usize;
     }
 
     fn head(&mut self, kind: u8, n: i64) {
@@ -85,7 +97,7 @@ impl Reply {
 
     /// Returns true if the reply exceeds the size limit. Such a reply may be incomplete and must not be sent.
     pub fn is_too_large(&self) -> bool {
-        self.bytes.len() > BYTES_MAX
+        self.bytes.len() > self.bytes_max
     }
 
     pub fn bulk(&mut self, bytes: &[u8]) {

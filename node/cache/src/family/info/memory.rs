@@ -96,8 +96,8 @@ pub(super) fn info(cx: &mut Cx, out: &mut String) -> Result {
         "number_of_cached_scripts": scripts,
         "number_of_functions": functions,
         "number_of_libraries": libraries,
-        "maxmemory": config.maxmemory,
-        "maxmemory_human": human(config.maxmemory),
+        "maxmemory": cx.server.memory_bound(),
+        "maxmemory_human": human(cx.server.memory_bound()),
         "maxmemory_policy": config.text("maxmemory-policy"),
         "maxmemory_async_policy": config.async_policy(),
         "mem_fragmentation_ratio": format_args!("{:.2}", used.fragmentation()),
@@ -170,7 +170,7 @@ fn stats(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
 }
 
 fn doctor(cx: &mut Cx, _: Args, out: &mut Reply) -> Done {
-    let (used, bound) = (Use::of(cx), cx.server.config.maxmemory);
+    let (used, bound) = (Use::of(cx), cx.server.memory_bound());
     let mut found = Vec::new();
     if bound > 0 && used.total > bound / 10 * 9 {
         found.push("More than 90 % of maxmemory is used. Keys will be evicted, or writes refused, as maxmemory-policy says.");

@@ -54,7 +54,9 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let shown = Shown::read(args.skip(3))?;
     // Redis limits the size of its table, which takes four bytes per pair of positions. The same limit is
     // applied here for compatibility.
-    if (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4) > cx.server.config.string_max {
+    if (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4) as u64
+        > cx.server.spare_bytes().min(cx.server.config.string_max as u64)
+    {
         return Err(Fail::new(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
         ));

@@ -7,8 +7,10 @@
 
 use super::Port;
 use crate::edge::places::Place;
+use crate::edge::watch_memory;
 use crate::inbox::Asked;
 use bytes::{Buf, BytesMut};
+use plait_base::Budget;
 use plait_proto::relay::{GREETING, Kind};
 use plait_replica::CacheInput;
 use plait_replica::cache::{End, Pipeline, Sent, Then};
@@ -19,15 +21,19 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadHalf, WriteHalf};
-use tokio::sync::{Notify, SemaphorePermit, mpsc};
+use tokio::sync::{Notify, mpsc};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 /// Minimum free space in the buffer before each read, in bytes.
 const READ_BYTES: usize = 16 << 10;
 /// Maximum bytes read ahead while earlier commands run. Further input waits in the kernel's buffer.
 const AHEAD_BYTES: usize = 1 << 20;
+/// The most that a client may send while it does not read its answers.
+const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
 /// Time-out for a client that neither reads its answers nor sends anything.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a client may go on sending a command that was refused.
+const REST_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a client may take to log in. A person may type the password into `redis-cli`.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -38,14 +44,15 @@ pub struct Outbox {
     /// Bytes in the channel.
     waiting: Arc<AtomicUsize>,
     end: Arc<Notify>,
+    budget: Budget,
 }
 
 impl Outbox {
-    /// Queues bytes for the client. If more than `bytes_max` are already queued (0: no limit), ends the
-    /// connection and returns false.
+    /// Queues bytes for the client. If more than `bytes_max` are already queued (0: no limit), or more than the
+    /// node's budget allows, ends the connection and returns false.
     pub fn send(&self, sent: Sent, bytes_max: usize) -> bool {
         let waiting = self.waiting.fetch_add(size_of::<Sent>() + sent.bytes.len(), Relaxed);
-        if bytes_max > 0 && waiting > bytes_max {
+        if bytes_max > 0 && waiting > bytes_max || !self.budget.admits(waiting as u64) {
             self.end.notify_one();
             return false;
         }
@@ -66,7 +73,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
 ) -> io::Result<Option<Vec<u8>>> {
     let (to, answers) = mpsc::unbounded_channel();
     let waiting = Arc::new(AtomicUsize::new(0));
-    let to = Outbox { to, waiting: Arc::clone(&waiting), end: place.end() };
+    let to =
+        Outbox { to, waiting: Arc::clone(&waiting), end: place.end(), budget: port.doors.budget.clone() };
     let input = CacheInput::Open { door: port.kind, address: from.to_string(), local: port.local.clone() };
     let (reader, writer) = tokio::io::split(stream);
     let mut talk = Talk {
@@ -78,7 +86,8 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
         waiting,
         buffer: BytesMut::from(first),
         is_relay: None,
-        room: Vec::new(),
+        has_grown: false,
+
         has_ended: false,
         login_by: (port.auth || !place.log_in()).then(|| Instant::now() + LOGIN_TIMEOUT),
     };
@@ -104,8 +113,9 @@ struct Talk<'a, S> {
     buffer: BytesMut,
     /// `None` until the first bytes have shown what the client is.
     is_relay: Option<bool>,
-    /// Each permit lets the buffer hold [`AHEAD_BYTES`] more.
-    room: Vec<SemaphorePermit<'a>>,
+    /// True if the buffer is too large to be kept once it is empty.
+    has_grown: bool,
+
     /// True if the client will send nothing more. Its commands still run.
     has_ended: bool,
     /// Deadline for the login; `None` once the client has logged in.
@@ -129,15 +139,17 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             if self.has_ended && state != Then::Busy {
                 return Ok(None);
             }
-            let may_read = !self.has_ended && (state == Then::Idle || self.buffer.len() < AHEAD_BYTES);
+            let may_read = !self.has_ended && (state == Then::Idle || self.has_room(AHEAD_BYTES));
             if state == Then::Idle {
                 // Growing step by step would copy a large value on this thread.
                 let missing = parser.wanted().saturating_sub(self.buffer.len());
                 if missing == 0 || missing > self.buffer.capacity() - self.buffer.len() {
+                    self.admit_command(self.buffer.len() + missing).await?;
                     self.buffer.reserve(missing + READ_BYTES);
                 }
             }
-            let login_by = self.login_by;
+            let (login_by, held) =
+                (self.login_by, if self.buffer.is_empty() { 0 } else { self.buffer.capacity() });
             tokio::select! {
                 biased;
                 sent = self.answers.recv() => {
@@ -164,8 +176,25 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
                 Some(()) = async { sleep_until(login_by?).await; Some(()) } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not log in"));
                 }
+                error = watch_memory(&self.port.doors.budget, held), if held > 2 * READ_BYTES => return Err(error),
             }
         }
+    }
+
+    /// Ends the connection with an error if the node can't spare the memory to read a command of this size.
+    async fn admit_command(&mut self, bytes: usize) -> io::Result<()> {
+        let budget = &self.port.doors.budget;
+        if bytes <= READ_BYTES || budget.admits(bytes as u64) {
+            return Ok(());
+        }
+        let why = budget.refusal("The command", "Send less at once");
+        self.buffer = BytesMut::new();
+        self.write(format!("-OOM {why}\r\n").as_bytes()).await?;
+
+        // A client reads the error only when it has sent all of its command.
+        let _may_be_late =
+            timeout(REST_TIMEOUT, tokio::io::copy(&mut self.reader, &mut tokio::io::sink())).await;
+        Err(io::Error::other(why))
     }
 
     /// Answers the greeting of a relay.
@@ -218,9 +247,11 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             self.buffer.advance(taken);
             return Ok(false);
         }
+        self.has_grown |=
+            self.buffer.len() as u64 > self.port.doors.budget.modest_bytes().min(AHEAD_BYTES as u64);
         let bytes = self.buffer.split_to(taken).freeze();
-        if self.buffer.is_empty() && (taken > AHEAD_BYTES || !self.room.is_empty()) {
-            (self.buffer, self.room) = (BytesMut::new(), Vec::new());
+        if self.buffer.is_empty() && std::mem::take(&mut self.has_grown) {
+            self.buffer = BytesMut::new();
         }
         if self.login_by.is_some() {
             self.port.brake.pause().await;
@@ -281,8 +312,11 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
     /// Writes `bytes`, and keeps reading while the write is blocked: many clients send a whole pipeline before
     /// they read the first answer.
     async fn write_all(&mut self, mut bytes: impl Buf) -> io::Result<()> {
+        let length = bytes.remaining();
         while bytes.has_remaining() {
-            let may_read = !self.has_ended && self.login_by.is_none() && self.has_room();
+            let held = length + self.buffer.len() + self.waiting.load(Relaxed);
+            let may_read =
+                !self.has_ended && self.login_by.is_none() && self.has_room(UNREAD_INPUT_BYTES_MAX);
             tokio::select! {
                 biased;
                 written = self.writer.write_buf(&mut bytes) => give_way(written?).await,
@@ -290,17 +324,14 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
                 () = async { sleep(WRITE_TIMEOUT).await } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time"));
                 }
+                error = watch_memory(&self.port.doors.budget, held) => return Err(error),
             }
         }
         self.writer.flush().await
     }
 
-    /// True if the buffer may grow.
-    fn has_room(&mut self) -> bool {
-        while self.buffer.len() >= (1 + self.room.len()) * AHEAD_BYTES {
-            let Ok(permit) = self.port.input_room.try_acquire_many(AHEAD_BYTES as u32) else { return false };
-            self.room.push(permit);
-        }
-        true
+    /// True if the buffer may grow, up to `bytes_max`.
+    fn has_room(&self, bytes_max: usize) -> bool {
+        self.buffer.len() < bytes_max && self.port.doors.budget.admits(2 * self.buffer.len() as u64)
     }
 }

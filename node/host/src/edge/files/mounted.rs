@@ -55,6 +55,9 @@ impl Mounted {
     }
 }
 
+/// Gathered bytes are copied on their way to the disk and to each other node.
+const GATHERED_COPIES: u64 = 4;
+
 /// The files for the mount. What needs no wait is done on the caller's thread.
 struct ForMount {
     files: Files,
@@ -85,5 +88,9 @@ impl Backend for ForMount {
 
     fn now(&self) -> Mono {
         self.files.now()
+    }
+
+    fn may_gather(&self, bytes: usize) -> bool {
+        self.files.0.doors.budget.admits(GATHERED_COPIES * bytes as u64)
     }
 }

@@ -29,11 +29,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             return Ok(Err(store::Error::Sql { code: 3948, state: "42000", message }));
         }
         self.write().await?;
-        let (mut bytes, mut size) = (Vec::new(), 0);
+        let (mut bytes, mut size, budget) = (Vec::new(), 0, &shared.doors.budget);
         // The protocol cannot stop a client, so the rest of a file that is too large is read and dropped.
         while let Some(part) = self.file_part().await? {
             size += part.len();
-            if size <= FILE_BYTES_MAX {
+            if size <= FILE_BYTES_MAX && size == bytes.len() + part.len() && budget.admits(2 * size as u64) {
                 bytes.extend(part);
             }
         }
@@ -44,6 +44,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 got,
                 max,
             }));
+        }
+        if bytes.len() < size {
+            let message = budget.refusal("The file", "Load it in parts");
+            return Ok(Err(store::Error::Sql { code: 1041, state: "HY000", message }));
         }
         let file = tokio::task::spawn_blocking(|| wanted.with(bytes)).await.map_err(io::Error::other)?;
         self.ask(store::Request::File(Arc::new(file))).await

@@ -4,6 +4,7 @@ use super::message::{Message, Piece};
 use super::{Contents, Op};
 use crate::api::{Output, Reply, Ticket};
 use crate::node::Replica;
+use crate::pressure::QUEUE_PARTS;
 use plait_base::{Bytes, Digest, Mono, Now, Slot};
 use plait_files::{Answer, Chunk, Errno};
 
@@ -99,7 +100,8 @@ impl Replica {
     pub(super) fn peer_fetches(&mut self, peer: Slot, name: Digest) {
         let contents = &mut self.files.contents;
         let outbox = &contents.outboxes[peer.at()];
-        if outbox.queued_bytes() <= QUEUED_BYTES_MAX && !outbox.has(&name) {
+        let bytes_max = self.config.limits.budget.part(QUEUE_PARTS).min(QUEUED_BYTES_MAX as u64);
+        if outbox.queued_bytes() as u64 <= bytes_max && !outbox.has(&name) {
             let token = contents.next_token();
             contents.finding.insert(token, peer);
             self.out.push(Output::Contents(Op::Find { token, name }));

@@ -46,6 +46,10 @@ impl Health {
 }
 
 impl Replica {
+    pub(crate) fn does_disk_refuse_contents(&self) -> bool {
+        self.files.contents.health.refusal.is_some()
+    }
+
     pub(super) fn disk_refused(&mut self, now: Now, why: String, full: bool) {
         let health = &mut self.files.contents.health;
         if !health.disk_rests(now.mono) {

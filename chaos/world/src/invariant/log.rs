@@ -1,0 +1,19 @@
+//! No node's log outgrows its bound by more than what was on its way.
+//!
+//! Why it must hold in the profile `floods`: no message is lost, and no checkpoint fails. So each node hears within a
+//! round trip that one lags, and holds its writers back. Each of them has one write under way, and SQL writes little.
+
+use super::Look;
+use crate::plan::floods::LOG_BYTES;
+
+/// The writes under way, the entries of SQL during the longest wait, and what arrives until the next tick cuts the log.
+const SLACK_BYTES: u64 = 48 << 10;
+
+pub fn look(look: &Look) -> Result<(), String> {
+    match look.status.log_bytes {
+        bytes if bytes > LOG_BYTES + SLACK_BYTES => {
+            Err(format!("the log of {} has {bytes} bytes, and its bound is {LOG_BYTES}", look.slot))
+        }
+        _ => Ok(()),
+    }
+}

@@ -1,0 +1,116 @@
+//! What commands may take of the node's memory, beside their keys: for a change on its way, an answer, or a subscription.
+//!
+//! Invariant: a command that is refused for want of memory has changed nothing.
+
+use super::Server;
+use crate::args::{Args, maybe_int};
+use crate::cache::Mark;
+use crate::client::Client;
+use crate::command::{Cx, Row, flag};
+use crate::fail::{Done, Fail};
+
+/// A change may have one such part of the cluster's lowest budget, because each replica holds it about four times.
+const CHANGE_PARTS: u64 = 16;
+/// The primary holds a change so many times more, until it is committed.
+const CHANGE_COPIES: u64 = 5;
+/// What an element or a step of a script adds to the size of a change: a fifth of its slot and of its inverse.
+const ELEMENT_BYTES: u64 = 48;
+/// The memory of a subscription or a watched key, beside the copies of its name.
+const LISTED_BYTES: u64 = 200;
+
+/// The size of the change that a command with these arguments makes, unless it copies other values.
+pub(super) fn change_bytes(args: Args) -> u64 {
+    args.iter().map(|arg| arg.len() as u64 + ELEMENT_BYTES).sum()
+}
+
+/// The largest offset among the arguments of `SETBIT` or `BITFIELD`, in bytes.
+fn bit_offset(args: Args) -> u64 {
+    let is_access = |word: &[u8]| ["set", "incrby"].iter().any(|name| crate::args::is(word, name));
+    let places = (2..args.len()).filter(|at| *at == 2 || *at >= 4 && is_access(&args[at - 2]));
+    let bytes = places.filter_map(|at| match &args[at] {
+        // The number counts fields of up to 64 bits.
+        [b'#', number @ ..] => maybe_int(number).map(|fields| fields.saturating_mul(8)),
+        number => maybe_int(number).map(|bits| bits / 8),
+    });
+    bytes.max().unwrap_or(0).max(0) as u64
+}
+
+impl Server {
+    pub(crate) fn no_memory(&self, what: &str, remedy: &str) -> Fail {
+        Fail::from(format!("OOM {}", self.budget.refusal(what, remedy)))
+    }
+
+    /// The most that an answer, or the values of a script, may take now. A list that grows is copied once.
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        (self.budget.allowance() / 2).max(self.budget.modest_bytes())
+    }
+
+    /// Refuses a change of so many bytes if this node or a replica could not hold it.
+    pub(crate) fn admit_change(&self, bytes: u64) -> Done {
+        let is_modest = bytes <= self.budget.modest_bytes();
+        if is_modest || bytes <= self.budget.part(CHANGE_PARTS) && self.budget.admits(bytes * CHANGE_COPIES) {
+            return Ok(());
+        }
+        Err(self.no_memory("The change", "Write less at once"))
+    }
+
+    /// Refuses further subscriptions and watched keys of a client that has too many.
+    fn admit_listing(&self, client: &mut Client, args: Args) -> Done {
+        if !client.listens() && client.watched.is_empty() {
+            client.listed_bytes = 0;
+        }
+        let names = args.skip(1).iter().map(|name| 2 * name.len() as u64 + LISTED_BYTES);
+        let bytes = client.listed_bytes + names.sum::<u64>();
+        let count = client.subscriptions() + client.shard_channels.len() + client.watched.len() + args.len();
+
+        // The sum never falls while the client has any, so their number bounds it too.
+        if !self.budget.admits(bytes.min(count as u64 * (64 << 10))) {
+            return Err(self.no_memory("The client", "Subscribe to or watch fewer names"));
+        }
+        client.listed_bytes = bytes;
+        Ok(())
+    }
+}
+
+impl Cx<'_> {
+    /// Returns whether a script may have made its changes since `mark`.
+    pub(super) fn may_have_changed(&self, mark: &Mark) -> bool {
+        let bytes =
+            self.cache.bytes_since(mark) as u64 + self.cache.changes_since(mark) as u64 * ELEMENT_BYTES;
+        self.server.admit_change(bytes).is_ok()
+    }
+
+    /// Refuses a command that would take more memory than it may.
+    pub(super) fn admit_memory(&mut self, row: &Row, args: Args) -> Done {
+        if !row.has(flag::GROWS | flag::MAY_WRITE) {
+            return match row.name {
+                "subscribe" | "psubscribe" | "ssubscribe" | "watch" => {
+                    self.server.admit_listing(self.client, args)
+                }
+                _ => Ok(()),
+            };
+        }
+
+        let db = self.cache.keyspace().db(self.client.db);
+        let size = |key: &[u8]| db.get(key).map_or(0, |entry| entry.size as u64);
+        let made = match row.name {
+            "copy" | "sort" | "bitop" | "sunionstore" | "sdiffstore" | "zunionstore" | "zdiffstore" => {
+                args.skip(1).iter().map(size).sum()
+            }
+            "setrange" => (maybe_int(&args[2]).unwrap_or(0).max(0) as u64).saturating_sub(size(&args[1])),
+            "setbit" | "bitfield" => bit_offset(args).saturating_sub(size(&args[1])),
+            _ => 0,
+        };
+
+        // A length that no string may have gets the command's own error.
+        let is_valid = !matches!(row.name, "setrange" | "setbit" | "bitfield")
+            || made < self.server.config.string_max as u64;
+        match made {
+            // A transaction or script was admitted as a whole.
+            0 if self.client.context != crate::users::Context::Toplevel => Ok(()),
+            0 => self.server.admit_change(change_bytes(args)),
+            _ if !is_valid => Ok(()),
+            _ => self.server.admit_change(change_bytes(args) + made + self.cache.gathered_bytes() as u64),
+        }
+    }
+}

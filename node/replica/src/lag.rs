@@ -1,0 +1,90 @@
+//! The bound of the log: while the checkpoints of any node lag, writers of the cache and of the files wait.
+//!
+//! A node can cut its log only below its older checkpoint. If more than the bound is above that, the node writes
+//! checkpoints without a pause, and tells the others. Readers and SQL go on.
+//! Invariant: writers wait only while a checkpoint or an export is under way that will end their wait.
+
+use crate::api::{Limits, Output};
+use crate::checkpoint::LATER_MAX;
+use crate::event::Event;
+use crate::mail::Frame;
+use crate::node::Replica;
+use plait_base::budget::Pressure;
+use plait_base::{Index, Lane, Mono, Now, Room, Slot};
+use plait_consensus::zoo::{self, Bug};
+
+/// The first protocol in which nodes tell each other of their lag.
+const LAG_PROTOCOL: u16 = 9;
+/// A node repeats its word at each tick. Without that, the others forget it after so many ticks.
+const FORGOTTEN_TICKS: u32 = 40;
+/// The log may have one such part of the cluster's lowest budget, because a start reads it into memory.
+const LOG_PARTS: u64 = 6;
+/// The bound leaves room for so many intervals between checkpoints.
+pub(crate) const INTERVALS: u64 = 4;
+
+#[derive(Debug, Default)]
+pub(crate) struct Lag {
+    is_own: bool,
+    /// For each other node: until when it counts as lagging.
+    others: [Mono; 3],
+}
+
+impl Limits {
+    /// The size of the log above the older checkpoint at which writers wait, in bytes.
+    pub fn log_bound(&self) -> u64 {
+        let intervals = self.checkpoint_log_bytes.saturating_mul(INTERVALS * LATER_MAX);
+        self.log_bytes_max.max(intervals).min(self.budget.part(LOG_PARTS))
+    }
+}
+
+impl Replica {
+    /// Size of the committed entries after `index`.
+    pub(crate) fn committed_bytes_after(&self, index: Index) -> u64 {
+        let uncommitted = self.consensus.log_bytes_after(self.rooms.last.index);
+        self.consensus.log_bytes_after(index).saturating_sub(uncommitted)
+    }
+
+    /// Size of the entries that this node needs if it has to start from its older checkpoint.
+    pub(crate) fn needed_log_bytes(&self) -> u64 {
+        self.committed_bytes_after(self.checkpoints.older().map_or(Index::ZERO, |older| older.index))
+    }
+
+    /// True if the log has passed its bound, and checkpoints can mend that.
+    pub(crate) fn is_log_too_long(&self) -> bool {
+        self.needed_log_bytes() > self.config.limits.log_bound()
+            && !self.checkpoints.has_failed
+            && self.checkpoints.receiving.is_none()
+            && self.refused_entry.is_none()
+            && !self.does_disk_refuse_contents()
+    }
+
+    /// Notes whether this node lags. The others hear of a change at once, and with `repeats` of a lag that lasts.
+    pub(crate) fn tend_lag(&mut self, repeats: bool) {
+        // An export keeps a copy of each key that changes meanwhile.
+        let is_short = self.oldest_export().is_some() && self.config.limits.budget.pressure() > Pressure::Low;
+        let lags = is_short || self.is_log_too_long();
+        let has_changed = std::mem::replace(&mut self.lag.is_own, lags) != lags;
+        if has_changed && lags {
+            self.event(Event::CheckpointLags { log_bytes: self.needed_log_bytes() });
+        }
+
+        let is_understood = self.versions().protocol >= LAG_PROTOCOL;
+        if (has_changed || lags && repeats) && is_understood && !zoo::on(Bug::LagNotTold) {
+            for to in self.config.peers() {
+                let bytes = self.encode(&Frame::Lag(lags));
+                self.out.push(Output::Send { to, lane: Lane::Fast, bytes });
+            }
+        }
+    }
+
+    pub(crate) fn lag_received(&mut self, now: Now, from: Slot, lags: bool) {
+        let ticks = if lags { FORGOTTEN_TICKS } else { 0 };
+        self.lag.others[from.at()] = now.mono + self.config.limits.tick * ticks;
+    }
+
+    /// True if the writers of this room must wait. A node that is cut off refuses them instead.
+    pub(crate) fn holds_writers(&self, now: Now, room: Room) -> bool {
+        let lags = self.lag.is_own || self.lag.others.iter().any(|until| now.mono < *until);
+        lags && matches!(room, Room::Cache | Room::Files) && !self.is_cut_off(now)
+    }
+}

@@ -1,0 +1,147 @@
+//! One greedy client at a time: what it is told, and what the others keep.
+
+use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, up_within};
+use plait_tests::cluster::Cluster;
+use plait_tests::raw::{Raw, Told};
+use plait_tests::{need, wait};
+use plait_wire::resp::Answer;
+use serde_json::Value;
+
+const SETTING: &str = "host.memory_bytes_max";
+
+/// A cluster under the small limit. Its table `t` has 1,000 rows of 10 KB.
+fn with_wide_rows(test: &str) -> Cluster {
+    let cluster = Cluster::new(test);
+    up_within(&cluster, SMALL_KIB).ok();
+
+    let mut client = Raw::open(&cluster, 1);
+    client.ok("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0, body TEXT)");
+    client.ok("INSERT INTO t (body) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) \
+        SELECT REPEAT('x', 10000) FROM n");
+    cluster
+}
+
+fn assert_refused(told: Told, code: u16) {
+    assert!(matches!(&told, Told::Error(got, _, text) if *got == code && text.contains(SETTING)), "{told:?}");
+}
+
+fn count(cluster: &Cluster, db: &str) -> u64 {
+    let mut client = crate::cache::connect(cluster.base + 7).unwrap();
+    client.ask(&["SELECT", db]).unwrap();
+    client.ask(&["DBSIZE"]).unwrap().number().unwrap() as u64
+}
+
+/// Sets so many values of 1 MiB under new keys. Returns the first refusal.
+fn set_values(cluster: &Cluster, db: &str, count: u32) -> Option<String> {
+    let (mut client, value) = (crate::cache::connect(cluster.base + 7).unwrap(), "v".repeat(1 << 20));
+    client.ask(&["SELECT", db]).unwrap();
+    (0..count).find_map(|key| match client.ask(&["SET", &key.to_string(), &value]).unwrap() {
+        Answer::Error(why) => Some(why),
+        _ => None,
+    })
+}
+
+#[test]
+fn an_idle_reader_is_ended_and_the_writer_goes_on() {
+    let cluster = with_wide_rows("memory-reader");
+    let (mut reader, mut writer) = (Raw::open(&cluster, 1), Raw::open(&cluster, 2));
+    reader.ok("BEGIN");
+    assert!(matches!(reader.query("SELECT COUNT(*) FROM t"), Told::Rows(_)));
+
+    for _ in 0..35 {
+        writer.ok("UPDATE t SET n = n + 1");
+    }
+
+    assert_refused(reader.query("SELECT COUNT(*) FROM t"), 1041);
+    assert_eq!(writer.query("SELECT MIN(n) FROM t"), Told::Rows(vec![vec![Some("35".to_owned())]]));
+    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("session_ended_for_memory"));
+    assert_no_node_has_ended(&cluster);
+}
+
+#[test]
+fn temporary_tables_sorts_and_requests_are_refused() {
+    let cluster = with_wide_rows("memory-statements");
+    let mut clients = [(); 3].map(|()| Raw::open(&cluster, 1));
+    for client in &mut clients {
+        client.ok("CREATE TEMPORARY TABLE copy (body TEXT)");
+        let mut copies = (0..20).map(|_| client.query("INSERT INTO copy SELECT body FROM t"));
+        assert_refused(copies.find(|told| *told != Told::Ok).expect("200 MB don't fit"), 1114);
+    }
+    clients.iter_mut().for_each(|client| client.ok("DROP TEMPORARY TABLE copy"));
+
+    let [client, ..] = &mut clients;
+    assert_refused(client.query("SELECT CONCAT(a.body, b.id) AS c FROM t a, t b ORDER BY c"), 1038);
+    assert_refused(client.query(&format!("SELECT 0{}", " OR 1".repeat(400_000))), 1041);
+    assert!(matches!(client.query("SELECT body FROM t ORDER BY CONCAT(body, id)"), Told::Rows(_)));
+    assert_no_node_has_ended(&cluster);
+}
+
+#[test]
+fn the_cache_keeps_to_its_share_and_the_cluster_starts_again() {
+    let cluster = with_wide_rows("memory-cache");
+    assert_eq!(set_values(&cluster, "1", 200), None);
+    assert!((20..40).contains(&count(&cluster, "1")));
+
+    let refusal = set_values(&cluster, "0", 200).expect("database 0 loses no key");
+    assert!(refusal.starts_with("OOM") && refusal.contains(SETTING), "{refusal}");
+    let doctor = cluster.plait(&["doctor"]).out;
+    assert!(doctor.contains(SETTING) && doctor.contains("old versions"), "{doctor}");
+    assert_no_node_has_ended(&cluster);
+
+    let kept = count(&cluster, "0");
+    cluster.plait(&["down"]).ok();
+    up_within(&cluster, SMALL_KIB).ok();
+    assert_eq!(count(&cluster, "0"), kept);
+    cluster.shell("plait cache FLUSHDB && plait cache SET a b && plait sql -e 'DELETE FROM t'").ok();
+}
+
+#[test]
+fn data_above_a_new_budget_opens_whole() {
+    let mut cluster = Cluster::up("memory-above");
+    assert_eq!(set_values(&cluster, "1", 30), None);
+    cluster.plait(&["wait", "--for", "equal"]).ok();
+    cluster.plait(&["down"]).ok();
+
+    cluster.set(SETTING, "128MiB");
+    cluster.start();
+    cluster.plait(&["doctor"]).ok();
+    assert_eq!(count(&cluster, "1"), 30);
+}
+
+#[test]
+fn the_tree_of_the_files_keeps_to_its_share() {
+    let mut cluster = Cluster::new("memory-files");
+    cluster.set(SETTING, "64MiB");
+    if !need::met("fuse", cluster.start()["files"].is_string(), "can't be used here") {
+        return;
+    }
+    let fill = "eval \"$(plait env)\" && mkdir $PLAIT_FILES/n1/var/many && cd $_ && for n in $(seq 9000); do echo $n >$n || exit; done";
+    assert!(cluster.shell(fill).err.contains("No space left"));
+    let doctor = cluster.plait(&["doctor"]).out;
+    assert!(doctor.contains("ENOSPC") && doctor.contains(SETTING), "{doctor}");
+
+    cluster.shell("plait files rm -r var/many && echo 1 | plait files put - var/one && plait doctor").ok();
+}
+
+#[test]
+fn the_log_keeps_its_bound_under_a_flood() {
+    const BOUND: u64 = 16 << 20;
+    let mut cluster = Cluster::new("memory-log");
+    cluster.set("limits.log_bytes_max", "16MiB");
+    cluster.set("limits.checkpoint_log_bytes", "256KiB");
+    cluster.set("host.checkpoint_bytes_per_s", "32MiB");
+    cluster.start();
+
+    let log_bytes = |node: &Value| node["account"]["log_bytes"].as_u64().expect("a running node has a log");
+    let longest = || cluster.status()["nodes"].as_array().unwrap().iter().map(log_bytes).max().unwrap();
+    std::thread::scope(|scope| {
+        let flood = scope.spawn(|| (0..8).for_each(|_| assert_eq!(set_values(&cluster, "1", 20), None)));
+        wait::until("the flood ends", LIMIT, || {
+            // The primary may have 16 MiB under way, and one more value.
+            let bytes = longest();
+            assert!(bytes < BOUND + (18 << 20), "{bytes}");
+            if flood.is_finished() { Ok(()) } else { Err(bytes) }
+        });
+    });
+    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("checkpoint_lags"));
+}
