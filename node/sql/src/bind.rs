@@ -8,6 +8,7 @@
 //! Not here: the order of joins and the choice of keys (`plan`).
 
 mod aggregate;
+mod altered;
 mod call;
 pub(crate) mod cluster;
 mod coerce;
@@ -15,6 +16,7 @@ mod compare;
 mod expr;
 mod from;
 mod grouping;
+mod instant;
 mod keyed;
 mod literal;
 mod query;
@@ -40,7 +42,7 @@ use crate::program::{Program, Visible};
 use crate::session::env::Env;
 use crate::users::access::Demand;
 use crate::users::rights::Privilege;
-use plait_store::{Datum, Error, Value};
+use plait_store::{Datum, Error, Value, Zone};
 use query::Named;
 use scope::Scope;
 use sqlparser::ast;
@@ -110,6 +112,8 @@ pub struct Binder<'a, 'e> {
     reach: Reach,
     /// True for an expression that was stored under version 1 of the rules, and keeps the meaning that it had there.
     first_rules: bool,
+    /// The zone in which a TIMESTAMP becomes a local time.
+    zone: Zone,
     /// The frames of the statement and of the subqueries that are being bound, innermost last.
     frames: Vec<Frame>,
     /// The names of the queries that are being bound, innermost last.
@@ -161,6 +165,7 @@ fn clipped(tree: &impl std::fmt::Display) -> String {
 impl<'a, 'e> Binder<'a, 'e> {
     pub fn new(env: &'a mut Env<'e>, reach: Reach) -> Binder<'a, 'e> {
         Binder {
+            zone: env.vars.zone().clone(),
             env,
             needs: Needs::default(),
             annex: Annex::default(),

@@ -149,6 +149,11 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Show(Subject::Catalogue(subject), filter) => {
             Action::Aside(work(Show::Catalogue(subject, filter)))
         }
+        Command::Upkeep(Upkeep::Optimize, tables) => {
+            let mut all = actions::optimize(&tables, vars)?;
+            all.push(Action::Aside(work(Show::Upkeep(show::upkeep::Run::new(Upkeep::Optimize, tables)))));
+            return Ok(all);
+        }
         Command::Upkeep(what, tables) => {
             let run = work(Show::Upkeep(show::upkeep::Run::new(what, tables)));
             // As in MySQL, CHECKSUM reads in the open transaction, and the others commit it.

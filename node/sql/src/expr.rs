@@ -67,7 +67,7 @@ pub enum Op {
     /// The number of an ENUM's member, or the bits of a SET's members.
     Member(Arc<Members>),
     Cast(Target),
-    /// A stored TIMESTAMP in the session's time zone.
+    /// Converts a TIMESTAMP, which is always in UTC, to a DATETIME in this zone.
     Zoned(Zone),
     Call(Call),
     /// `@name`, in a statement that may change it.

@@ -24,8 +24,8 @@ pub mod types;
 pub use cast::Target;
 pub use checks::{Checks, WARNINGS_MAX, Warning, out_of_range, truncated};
 pub use choices::CURRENT_INSERT_ID;
-pub use dates::STORED_SECONDS;
 pub use dates::clock::FRACTIONAL_SECONDS;
+pub use dates::{STORED_SECONDS, UTC_NOW};
 pub use encodings::from_hex;
 pub use operators::Arith;
 

@@ -192,7 +192,7 @@ impl Script {
         let (interpreter, running) = self.call.as_mut().expect("the caller looked");
         let next = interpreter.next(vars)?;
         if let Next::End = next {
-            let outs = interpreter.parameters().map(StepResult::Rows);
+            let outs = interpreter.parameters(vars.zone()).map(StepResult::Rows);
             self.call = None;
             let done = StepResult::Done(Done { affected: vars.row_count.max(0) as u64, ..Done::default() });
             return Ok(outs.into_iter().chain([done]).map(Action::Answer).collect());

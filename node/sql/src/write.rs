@@ -84,21 +84,41 @@ pub struct RowWrite {
     outcome: Written,
 }
 
-/// Converts a value for a column or a variable. A TIMESTAMP is stored in UTC.
-pub fn convert(column: &Column, datum: Datum, checks: &Checks, number: u64) -> Result<Value, Error> {
+/// Converts a value of the type `from` for a column or a variable. The session's zone is used only if one of the two is a
+/// TIMESTAMP and the other is not.
+pub fn convert(
+    column: &Column,
+    datum: Datum,
+    from: ColumnType,
+    checks: &Checks,
+    number: u64,
+) -> Result<Value, Error> {
     checks.reads(datum.bytes());
     let mut warn = |code, message| checks.warn("Warning", code, message);
-    if !matches!(column.kind, ColumnType::Timestamp { .. }) || checks.zone.is_utc() {
+
+    if checks.zone.is_utc() || from.is_timestamp() == column.kind.is_timestamp() {
         return assign(column, datum, checks.mode, number, &mut warn);
     }
-    // The range of a TIMESTAMP applies to the time in UTC.
-    let local = Column { kind: ColumnType::DateTime { digits: column.kind.fraction() }, ..column.clone() };
-    match assign(&local, datum, checks.mode, number, &mut warn)? {
-        Value::Text(text) => {
-            assign(column, Datum::text(checks.zone.to_utc(&text)), checks.mode, number, &mut warn)
-        }
+
+    match assign(column, checks.local(datum, from), checks.mode, number, &mut warn)? {
+        Value::Text(local) if column.kind.is_timestamp() => to_instant(column, &local, checks, number),
         other => Ok(other),
     }
+}
+
+/// Converts a local time to the value of a TIMESTAMP column. A time that the clocks skip does not fit.
+fn to_instant(column: &Column, local: &str, checks: &Checks, number: u64) -> Result<Value, Error> {
+    let (name, utc) = (&column.name, checks.zone.to_utc(local));
+
+    if checks.zone.skips(local) {
+        if checks.mode.strict {
+            let message = format!("Incorrect datetime value: '{local}' for column '{name}' at row {number}");
+            return Err(Error::Sql { code: 1292, state: "22007", message });
+        }
+        checks.warn("Warning", 1299, format!("Invalid TIMESTAMP value in column '{name}' at row {number}"));
+    }
+
+    Ok(Value::Text(utc))
 }
 
 /// The time of the statement, for a column.
@@ -122,7 +142,10 @@ pub fn evaluate<'t>(
         if let Some(target) = target(assignment.table) {
             let column = &target.table.info.def.columns[assignment.column];
             row[assignment.result] = match &assignment.value {
-                Some(value) => convert(column, cx.attempt(|cx| value.eval(row, cx))?, cx.checks, number)?,
+                Some(value) => {
+                    let datum = cx.attempt(|cx| value.eval(row, cx))?;
+                    convert(column, datum, value.ty.kind, cx.checks, number)?
+                }
                 None => column.default.clone().unwrap_or(Value::Null),
             };
         }
@@ -252,8 +275,8 @@ impl RowWrite {
             };
         }
         for (at, default) in target.defaults.iter().filter(|(at, _)| self.unset.contains(at)) {
-            self.new[*at] =
-                convert(&def.columns[*at], default.pure(&self.new, checks)?, checks, self.rules.number)?;
+            let datum = default.pure(&self.new, checks)?;
+            self.new[*at] = convert(&def.columns[*at], datum, default.ty.kind, checks, self.rules.number)?;
         }
         if let (Event::Delete, false, Some(found)) = (self.event, target.triggers.is_empty(), &self.found) {
             self.old = row::kept(found.row.as_deref().expect("the caller has found a row"));

@@ -3,7 +3,7 @@
 //! Most alterations leave the rows as they are. An added or dropped column changes only the definition, which
 //! says how older rows are read (`layout`). New keys and conditions are built or checked row by row. Only an
 //! alteration that changes stored values, the primary key or the auto-increment column copies the rows into
-//! another table. When the copy is complete, it takes the old table's name.
+//! another table, and so does one that is asked to free the cells of dropped columns. When the copy is complete, it takes the old table's name.
 //! Invariant: nothing of an alteration is visible before it is complete, and a refused alteration changes
 //! nothing. A transaction that read the old table cannot commit on the new one, because the schema version or
 //! the table id differs.
@@ -64,10 +64,12 @@ pub(crate) struct Altering {
     /// Key of the last row that was processed; `None` at the start.
     from: Option<Key>,
     way: Way,
+    /// True if the rows are copied only to free memory.
+    is_rebuild: bool,
     /// New foreign keys; every row must have a parent.
     foreign: Vec<ForeignKey>,
     /// CHECK conditions to evaluate for every row. If the table is copied, all conditions are evaluated;
-    /// otherwise only the new conditions.
+    /// otherwise only the new conditions, and those whose columns change.
     checks: (Vec<Check>, Conditions),
     /// Lowest id that may be assigned after the alteration; 0 if the statement does not set one.
     ids_from: i64,
@@ -79,7 +81,7 @@ enum Way {
     /// The rows stay as they are, and are read under this definition from now on.
     InPlace(Arc<TableInfo>, Vec<Built>),
     /// Each row is copied into this new table.
-    Copy(Box<Table>, cells::Formulas),
+    Copy(Box<Table>, cells::Converter),
 }
 
 /// A secondary key of the new definition.
@@ -125,13 +127,13 @@ impl Store {
     ) -> Option<Result<Verdict, Error>> {
         let mut altering = match under_way.take() {
             Some(altering) => altering,
-            None => match self.begin_alter(seqno, alter) {
+            None => match self.begin_alter(seqno, alter, alter.def.rebuilds) {
                 Ok(altering) => Box::new(altering),
                 Err(error) => return Some(Err(error)),
             },
         };
         let table = &self.tables[&alter.table];
-        let Altering { def, from, way, foreign, checks, .. } = &mut *altering;
+        let Altering { def, from, way, is_rebuild, foreign, checks, .. } = &mut *altering;
         let none = match way {
             Way::InPlace(_, built) => {
                 foreign.is_empty()
@@ -164,21 +166,20 @@ impl Store {
                     });
                     fits.and_then(|()| enter(info, built, key, entry))
                 }
-                Way::Copy(copy, formulas) => table.info().row(entry.newest).map_or(Ok(()), |row| {
-                    let mut new = cells::converted(
-                        self.alter_rules,
-                        formulas.rules,
-                        alter,
-                        &table.info().def,
-                        &copy.info().def,
-                        &row,
-                    )?;
-                    formulas.fill(self.compile, alter, &copy.info().def, copy.live, &mut new)?;
+                Way::Copy(copy, converter) => table.info().row(entry.newest).map_or(Ok(()), |row| {
+                    let defs = (&table.info().def, &copy.info().def);
+                    let new = converter.row(self.alter_rules, alter, defs, &row, copy.live + 1)?;
                     let row = copied(table.info(), copy, key, new, seqno)?;
                     meets(def, checks, &row)?;
                     self.have_parents(seqno, def, foreign, &row)
                 }),
             };
+            // A rebuild that frees nothing and finds no room leaves the rows as they are.
+            if done.is_ok() && *is_rebuild && way.growth(table) > self.room() {
+                let in_place = self.begin_alter(seqno, alter, false);
+                *budget = 0;
+                return in_place.map(|altering| *under_way = Some(Box::new(altering))).err().map(Err);
+            }
             if let Err(error) = done.and_then(|()| self.admit_growth(&def.name, way.growth(table))) {
                 return Some(Err(error));
             }
@@ -187,7 +188,7 @@ impl Store {
         Some(Ok(Verdict::done(seqno)))
     }
 
-    fn begin_alter(&self, seqno: Seqno, alter: &Alter) -> Result<Altering, Error> {
+    fn begin_alter(&self, seqno: Seqno, alter: &Alter, rebuilds: bool) -> Result<Altering, Error> {
         let table = self.tables.get(&alter.table).filter(|table| table.dropped.is_none());
         let Some(table) = table.filter(|table| table.info().schema_version == alter.schema_version) else {
             return Err(Error::SchemaChanged { table: format!("#{}", alter.table.0) });
@@ -214,7 +215,10 @@ impl Store {
         }
         let new = |key: &&ForeignKey| !unchecked && !old.foreign.iter().any(|old| old.name == key.name);
         let foreign = def.foreign.iter().filter(new).cloned().collect();
-        let mut checks = check::added(old, &def);
+        // Before version 3 of the rules, a condition is not evaluated again when its columns change.
+        let changed =
+            cells.filter(|_| alter.def.clock.is_some()).map(|cells| changed_columns(old, &def, cells));
+        let mut checks = check::unproven(self.compile, old, &def, &changed.unwrap_or_default());
         let layouts = self.alter_rules.layouts;
         let unmoved = |cells: &[Source]| cells.iter().cloned().eq((0..old.columns.len()).map(Source::Column));
         let info =
@@ -223,7 +227,9 @@ impl Store {
         let restarts = alter.def.restarts_ids;
         let info = info.filter(|_| !restarts);
         let info = info.map(|cells| table.info().altered(seqno, def.clone(), Some(cells), self.compile));
-        let way = if let Some(info) = info.filter(|info| info.layouts.len() <= LAYOUTS_MAX) {
+        let info = info.filter(|info| info.layouts.len() <= LAYOUTS_MAX);
+        let is_rebuild = rebuilds && info.as_ref().is_some_and(TableInfo::has_dropped_cells);
+        let way = if let Some(info) = info.filter(|_| !is_rebuild) {
             let cells = cells.unwrap_or_default();
             let built = |index: &IndexDef| match old.indexes.iter().position(|kept| same(kept, index, cells))
             {
@@ -248,12 +254,21 @@ impl Store {
             if counts_on {
                 copy.known = table.known;
             }
-            Way::Copy(Box::new(copy), cells::Formulas::new(self.agreed_versions(seqno).rules))
+            Way::Copy(Box::new(copy), cells::Converter::new(self.compile, self.agreed_versions(seqno).rules))
         };
         checks.retain(|_| self.alter_rules.checks);
         let ids_from = alter.def.ids_from;
         let conditions = Conditions::new(self.compile, &def, &checks);
-        Ok(Altering { def, from: None, way, foreign, checks: (checks, conditions), ids_from, followers })
+        Ok(Altering {
+            def,
+            from: None,
+            way,
+            is_rebuild,
+            foreign,
+            checks: (checks, conditions),
+            ids_from,
+            followers,
+        })
     }
 
     fn have_parents(
@@ -332,6 +347,25 @@ pub(crate) fn admitted(compile: Compile, def: &TableDef) -> Result<TableDef, Err
         Error::Cells { .. } => error,
         error => Error::Misuse { why: error.to_string() },
     })
+}
+
+/// The positions of the new columns for which an expression may give other results than before the ALTER.
+pub fn changed_columns(old: &TableDef, new: &TableDef, cells: &[Source]) -> Vec<usize> {
+    let is_same = |a: &Column, b: &Column| {
+        // Members that are appended leave the numbers of the others as they are.
+        let keeps_members = match (&a.members, &b.members) {
+            (Some(a), Some(b)) => a.set == b.set && b.names.starts_with(&a.names),
+            (a, b) => a == b,
+        };
+        (a.kind, a.form, a.collation, &a.generated) == (b.kind, b.form, b.collation, &b.generated)
+            && (a.unsigned, a.zerofill) == (b.unsigned, b.zerofill)
+            && (b.nullable || !a.nullable)
+            && keeps_members
+    };
+
+    let stays =
+        |to: usize| matches!(cells[to], Source::Column(at) if is_same(&old.columns[at], &new.columns[to]));
+    (0..cells.len()).filter(|to| !stays(*to)).collect()
 }
 
 /// Returns whether every stored row remains valid under the new definition, apart from added and dropped columns.

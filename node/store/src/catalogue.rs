@@ -28,6 +28,8 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
         ids_from: 0,
         restarts_ids: false,
         mode: None,
+        clock: None,
+        rebuilds: false,
         ..def.clone()
     };
     if def.columns.is_empty() {

@@ -5,8 +5,8 @@
 //! Invariant: whether a row meets a condition depends on the row alone: never on a session, a clock or other
 //! rows. A condition whose result is unknown (NULL) counts as met.
 //! A row is checked when it is written, before it is ordered. The table's schema version guarantees that no
-//! condition was added since. Only a new condition is checked against all existing rows, during the ordered
-//! apply.
+//! condition was added since. Only a new condition, or one whose columns change, is checked against all
+//! existing rows, during the ordered apply.
 
 use crate::definition::{Check, TableDef};
 use crate::error::Error;
@@ -22,6 +22,12 @@ pub trait Condition: fmt::Debug + Send + Sync {
     /// The value of the expression for a row. An ALTER fills a computed column with it.
     fn value(&self, row: &[Value]) -> Result<Datum<'static>, Error> {
         Ok(self.evaluate(row)?.map_or(Datum::Null, |truth| Datum::Int(truth.into())))
+    }
+
+    /// The value as its column stores it, for a [`Check::formula`] of a definition that has a clock. `number` counts the
+    /// rows from 1, and appears in errors.
+    fn cell(&self, row: &[Value], _number: u64) -> Result<Value, Error> {
+        self.value(row).map(Datum::into_value)
     }
 
     /// Returns whether the condition reads the column at this position.
@@ -68,11 +74,14 @@ impl Conditions {
     }
 }
 
-/// Returns the CHECK conditions that are in `new` but not in `old`. Existing rows are not yet checked against
-/// them.
-pub(crate) fn added(old: &TableDef, new: &TableDef) -> Vec<Check> {
+/// Returns the CHECK conditions of `new` that existing rows may fail: those that are not in `old`, and those that read
+/// one of the `changed` columns.
+pub(crate) fn unproven(compile: Compile, old: &TableDef, new: &TableDef, changed: &[usize]) -> Vec<Check> {
     let known = |check: &Check| old.checks.iter().any(|was| was.condition == check.condition);
-    new.checks.iter().filter(|check| !known(check)).cloned().collect()
+    let is_affected = |check: &Check| {
+        !changed.is_empty() && compile(new, check).is_ok_and(|it| changed.iter().any(|at| it.reads(*at)))
+    };
+    new.checks.iter().filter(|check| !known(check) || is_affected(check)).cloned().collect()
 }
 
 /// Refuses a definition if its CHECK conditions have duplicate names, do not compile, or read the

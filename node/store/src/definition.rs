@@ -6,8 +6,9 @@ pub(crate) mod encode;
 mod extras;
 
 use crate::collation::Collation;
-use crate::value::Value;
 use crate::value::convert::Mode;
+use crate::value::{Value, Zone};
+use plait_base::Wall;
 use std::sync::Arc;
 
 /// Type of a column's values.
@@ -55,6 +56,11 @@ pub enum ColumnType {
 }
 
 impl ColumnType {
+    #[inline]
+    pub fn is_timestamp(self) -> bool {
+        matches!(self, ColumnType::Timestamp { .. })
+    }
+
     /// The type `TIME(digits)`.
     pub const fn time(digits: u8) -> ColumnType {
         if digits == 0 { ColumnType::Time } else { ColumnType::PreciseTime { digits } }
@@ -283,6 +289,18 @@ pub struct TableDef {
     /// The `sql_mode` by which an ALTER converts stored values. `None` selects the rules of disk format 7, so that
     /// its log keeps its effect. It applies only to this operation.
     pub mode: Option<Mode>,
+    /// The zone and the time by which an ALTER converts. `None` selects version 1 or 2 of the rules, which convert in UTC.
+    /// It applies only to this operation.
+    pub clock: Option<Clock>,
+    /// True if an ALTER copies the rows to free the cells of dropped columns. It applies only to this operation.
+    pub rebuilds: bool,
+}
+
+/// The time zone of a session, and the time of its statement.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Clock {
+    pub zone: Zone,
+    pub now: Wall,
 }
 
 impl TableDef {
@@ -348,6 +366,11 @@ impl Check {
     /// Asks [`Compile`](crate::check::Compile) for the value of the column `at`, and not for a condition.
     pub fn formula(at: usize, text: &str) -> Check {
         Check { name: String::new(), column: Some(at), condition: text.to_owned() }
+    }
+
+    /// Asks for the value of a definition's first column, converted for its second. The definition must have a clock.
+    pub fn conversion() -> Check {
+        Check::formula(1, "")
     }
 
     /// The column that a [`formula`](Check::formula) computes; `None` for a condition.

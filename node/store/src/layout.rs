@@ -148,6 +148,13 @@ impl TableInfo {
         })
     }
 
+    /// Returns whether rows may still hold the cells of a dropped column.
+    pub fn has_dropped_cells(&self) -> bool {
+        let kept =
+            |layout: &Layout| layout.columns.iter().filter(|cell| matches!(cell, Cell::Kept(_))).count();
+        self.layouts.iter().any(|layout| kept(layout) < layout.width)
+    }
+
     /// Number of cells in a row that was written at `seqno`.
     pub(crate) fn width_at(&self, seqno: Seqno) -> usize {
         self.layout_at(seqno).map_or(self.def.columns.len(), |layout| layout.width)

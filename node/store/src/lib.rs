@@ -52,13 +52,13 @@ pub mod versions;
 pub mod zoo;
 
 pub use add::may_add;
-pub use alter::AlterRules;
+pub use alter::{AlterRules, changed_columns};
 pub use apply::PRIMARY;
 pub use collation::{Charset, Collation};
 pub use counters::Counter;
 pub use definition::{
-    Check, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart, Members,
-    Origin, Referential, Stamp, TableDef, Trigger,
+    Check, Clock, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart,
+    Members, Origin, Referential, Stamp, TableDef, Trigger,
 };
 pub use error::Error;
 pub use export::{Head, Importer};

@@ -19,7 +19,8 @@ use plait_base::{Bytes, Seqno, Slot};
 const VERSION: u8 = 2;
 
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
-/// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory.
+/// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory. From version 3 on, an ALTER
+/// converts with the code of INSERT, in its session's time zone.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed

@@ -2,6 +2,7 @@
 
 use crate::bind::call::{plain_args, wrong_count};
 use crate::bind::expr::sure;
+use crate::bind::instant::instant;
 use crate::bind::scope::Aliases;
 use crate::bind::tree::{Aggregate, Bound, Fold, Window, WindowCall, WindowFunction};
 use crate::bind::{Binder, refuse, unsupported};
@@ -170,6 +171,9 @@ impl Binder<'_, '_> {
         if matches!(fold, Fold::Sum | Fold::Avg | Fold::Bits(_) | Fold::Spread { .. }) {
             args[0] = self.number(args[0].take());
         }
+        if matches!(fold, Fold::Count | Fold::Min | Fold::Max | Fold::Concat { .. }) {
+            args = args.into_iter().map(instant).collect();
+        }
         if let Fold::Concat { .. } = fold {
             // As in MySQL, distinct values come in their order.
             let sorts = distinct && order.is_empty();
@@ -274,7 +278,7 @@ impl Binder<'_, '_> {
         };
         let mut partition = Vec::new();
         for tree in &spec.partition_by {
-            partition.push(SortKey { expr: self.expr(tree)?, descending: false });
+            partition.push(SortKey { expr: instant(self.expr(tree)?), descending: false });
         }
         let mut order = Vec::new();
         for key in &spec.order_by {

@@ -138,7 +138,7 @@ impl Binder<'_, '_> {
             ("SEC_TO_TIME", [value]) if value.ty.is_text() && !value.ty.is_null() && !self.first_rules => {
                 *value = self.cast(value.take(), function::Target::Double)?;
             }
-            ("UNIX_TIMESTAMP", [value]) if self.is_instant(value) => {
+            ("UNIX_TIMESTAMP", [value]) if matches!(value.op, Op::Zoned(_)) => {
                 return self.library_call(&function::STORED_SECONDS, value.take().args);
             }
             ("COERCIBILITY", [value]) => return Ok(Expr::int(value.ty.strength as i64)),
@@ -177,6 +177,9 @@ impl Binder<'_, '_> {
         }
         if name.starts_with("regexp_") {
             self.takes_long()?;
+        }
+        if function.takes == Takes::Comparable {
+            self.align_zones(&mut args);
         }
         let is_json =
             matches!(function.takes, Takes::Comparable | Takes::Compared) && self.as_json(&mut args);
@@ -236,7 +239,7 @@ impl Binder<'_, '_> {
             .collect();
         let ty = Type { nullable: true, ..Type::of_column(program.returns()) };
         self.annex.functions.push(program);
-        Ok(self.zoned(Expr::new(Op::Stored(self.annex.functions.len() - 1), args, ty)))
+        Ok(Expr::new(Op::Stored(self.annex.functions.len() - 1), args, ty))
     }
 
     /// `VALUES(column)`: the value that the new row would have had.
@@ -276,7 +279,7 @@ impl Binder<'_, '_> {
         }
         let value = plait_store::value::convert::default_of(column, info.def.auto_increment == Some(at))?;
         let ty = Type { nullable: true, ..Type::of_column(column) };
-        Ok(self.zoned(Expr::new(Op::Const(Datum::of(&value).into_owned()), Vec::new(), ty)))
+        Ok(Expr::new(Op::Const(Datum::of(&value).into_owned()), Vec::new(), ty))
     }
 
     /// `MATCH (columns) AGAINST (sought mode)`.

@@ -4,6 +4,7 @@
 //! numbers.
 //! Not here: the conversions for a comparison (`compare`).
 
+use crate::bind::instant::{instant, now_as_instant};
 use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::Arg;
@@ -24,7 +25,7 @@ pub fn has_date(kind: ColumnType) -> bool {
 pub fn reads_clock(expr: &Expr) -> bool {
     match &expr.op {
         Op::Call(call) => call.function.stable,
-        op => matches!(op, Op::Cast(Target::Today(_))),
+        op => matches!(op, Op::Cast(Target::Today(_) | Target::Instant(_))),
     }
 }
 
@@ -172,7 +173,7 @@ impl Binder<'_, '_> {
             }
             _ if is_moment(expr.ty.kind) => {
                 let kind = expr.ty.kind;
-                self.converted(expr, Target::Digits(kind))
+                self.converted(self.zoned(expr), Target::Digits(kind))
             }
             // A text plus an interval is a text, but as a number it has all its digits.
             (Op::Call(call), _)
@@ -218,15 +219,15 @@ impl Binder<'_, '_> {
     }
 
     /// Converts a value to sort by. An ENUM or SET is sorted by its number.
-    pub(super) fn sortable(&self, mut expr: Expr) -> Expr {
-        if self.is_instant(&expr) {
-            return expr.args.remove(0);
-        }
-        if expr.ty.members.is_some() { self.number(expr) } else { expr }
+    pub(super) fn sortable(&self, expr: Expr) -> Expr {
+        if expr.ty.members.is_some() { self.number(expr) } else { instant(expr) }
     }
 
-    /// Converts a value that is assigned to a column or variable of this kind.
+    /// Converts a value that is assigned to a column or variable of this kind. [`crate::write::convert`] does the rest.
     pub(super) fn assignable(&self, mut expr: Expr, kind: ColumnType) -> Expr {
+        if kind.is_timestamp() {
+            now_as_instant(&mut expr);
+        }
         self.dated(&mut expr, kind);
         if let (ColumnType::Text { chars_max }, None) = (kind, &expr.ty.members) {
             expr = self.shown_within(expr, chars_max);
@@ -238,7 +239,7 @@ impl Binder<'_, '_> {
         {
             self.convert(&mut expr, Target::Bytes { bytes_max: None });
         }
-        if crate::function::types::is_number(kind) { self.number(expr) } else { expr }
+        if crate::function::types::is_number(kind) { self.number(expr) } else { instant(expr) }
     }
 
     /// Gives a TIME today's date, if the type `wanted` has a date.
@@ -275,6 +276,7 @@ impl Binder<'_, '_> {
     /// Converts the possible results of an expression to one type, so that equal values look the same in all rows.
     /// Returns that type.
     pub(super) fn unite(&self, mut values: Vec<&mut Expr>, operation: &str) -> Result<Type, Error> {
+        self.align_zones(&mut values);
         let ty = widest(values.iter().map(|value| &value.ty), operation)?;
         values.iter_mut().for_each(|value| self.widen(value, &ty));
         let collation = self.env.vars.connection_collation();
@@ -287,8 +289,15 @@ impl Binder<'_, '_> {
         if value.ty.kind == ty.kind || value.ty.is_null() {
             return;
         }
+        if !ty.kind.is_timestamp() {
+            *value = self.zoned(value.take());
+        }
         self.dated(value, ty.kind);
         let target = match ty.kind {
+            ColumnType::Timestamp { .. } if !value.ty.kind.is_timestamp() => {
+                self.convert(value, Target::Moment(ColumnType::DateTime { digits: ty.kind.fraction() }));
+                Target::Instant(ty.kind)
+            }
             ColumnType::Decimal { scale, .. } if value.ty.is_number() => Target::Scale(scale),
             ColumnType::Double if value.ty.is_number() => {
                 *value = self.number(value.take());

@@ -49,6 +49,7 @@ fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
 pub fn shared<'e>(values: impl IntoIterator<Item = &'e mut Expr>) -> Vec<Expr> {
     let volatile = values.into_iter().filter(|value| value.is_volatile()).enumerate();
     volatile
+        .map(|(at, value)| (at, if matches!(value.op, Op::Zoned(_)) { &mut value.args[0] } else { value }))
         .map(|(at, value)| std::mem::replace(value, Expr::new(Op::Earlier(at), Vec::new(), value.ty.clone())))
         .collect()
 }
@@ -66,11 +67,9 @@ pub fn sequence(mut first: Vec<Expr>, last: Expr) -> Expr {
 impl Binder<'_, '_> {
     /// Converts the operands of a comparison to one basis, and returns the collation for it.
     pub(super) fn alike(&mut self, parts: &mut [Expr], operation: &str) -> Result<Collation, Error> {
+        self.align_zones(parts);
         if self.as_json(parts) {
             return Ok(Collation::JSON);
-        }
-        if parts.iter().all(|part| self.is_instant(part)) {
-            parts.iter_mut().for_each(|part| *part = Expr { ty: part.ty.clone(), ..part.args.remove(0) });
         }
         // Version 1 of the rules compares the SQL values that stand for JSON.
         let text =

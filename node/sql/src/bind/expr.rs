@@ -72,13 +72,14 @@ pub fn wrong_width<T>(width: usize) -> Result<T, Error> {
 }
 
 impl Binder<'_, '_> {
+    /// Binds an expression. A TIMESTAMP comes back as a local time; see [`super::instant`].
     pub(super) fn expr(&mut self, tree: &Ast) -> Result<Expr, Error> {
         self.grow(1)?;
         let expr = self.nested(1, |binder| binder.node(tree))?;
         if !expr.args.is_empty() {
             expr.args.iter().chain([&expr]).try_for_each(|part| self.works_on(&part.ty))?;
         }
-        Ok(expr)
+        Ok(self.zoned(expr))
     }
 
     /// Binds an expression that is used as true or false.

@@ -52,9 +52,7 @@ impl Binder<'_, '_> {
     fn refuse_strays(&self, block: &Block, keys: &[(ColumnId, Expr)]) -> Result<(), Error> {
         let relations = block.joins.relations();
         let own = |id: ColumnId| relations.iter().any(|relation| relation.columns.contains(&id));
-        let stored =
-            |key: &Expr| if let Op::Zoned(_) = key.op { key.args[0].as_column() } else { key.as_column() };
-        let mut single: BTreeSet<ColumnId> = keys.iter().filter_map(|(_, key)| stored(key)).collect();
+        let mut single: BTreeSet<ColumnId> = keys.iter().filter_map(|(_, key)| key.as_column()).collect();
         while determine(&block.joins, &own, None, &mut single) {}
         let Some(id) = block.late().find_map(|expr| stray(expr, &|id| own(id) && !single.contains(&id)))
         else {

@@ -4,8 +4,8 @@
 
 use crate::bind::tree::{Aggregate, From, Window};
 use crate::bind::{Binder, depth_of, refuse};
-use crate::expr::{ColumnId, Expr, Op, Type};
-use plait_store::{ColumnHead, ColumnType, Error, TableInfo, Value};
+use crate::expr::{ColumnId, Expr, Type};
+use plait_store::{ColumnHead, Error, TableInfo, Value};
 use sqlparser::ast::{self, Ident};
 use sqlparser::tokenizer::Span;
 use std::rc::Rc;
@@ -188,27 +188,10 @@ impl Binder<'_, '_> {
         Ok((bound?, scope))
     }
 
-    /// A stored value as the session sees it.
-    pub(super) fn zoned(&self, expr: Expr) -> Expr {
-        if !matches!(expr.ty.kind, ColumnType::Timestamp { .. }) || self.env.vars.zone().is_utc() {
-            return expr;
-        }
-        let ty = expr.ty.clone();
-        Expr::new(Op::Zoned(self.env.vars.zone().clone()), vec![expr], ty)
-    }
-
-    /// Returns whether a value is a stored TIMESTAMP that can be used without its zone. When summer time ends, two such
-    /// instants have the same local time. ROLLUP makes only the local time NULL.
-    pub(super) fn is_instant(&self, expr: &Expr) -> bool {
-        matches!(expr.op, Op::Zoned(_)) && !self.scopes.iter().any(|scope| scope.has_rollup)
-    }
-
     /// The value of an offer's column.
     pub(super) fn offered(&self, offer: &Offer, column: usize) -> Expr {
         let mut expr = match &offer.values {
-            Values::Stored(info, first) => {
-                self.zoned(Expr::column(first + column, Type::of_head(&info.heads[column])))
-            }
+            Values::Stored(info, first) => Expr::column(first + column, Type::of_head(&info.heads[column])),
             Values::Derived(_, exprs) => exprs[column].clone(),
         };
         expr.ty.nullable |= offer.nullable;
@@ -228,8 +211,7 @@ impl Binder<'_, '_> {
         if let Some((at, column)) = self.locals.find(&name) {
             let ty = Type { nullable: true, ..Type::of_column(column) };
             let value = self.env.vars.locals.values.get(at).cloned().unwrap_or(Value::Null);
-            let local = self.given(From::Local(at), value, ty);
-            return Ok((self.zoned(local), None));
+            return Ok((self.given(From::Local(at), value, ty), None));
         }
         for level in (0..self.scopes.len()).rev() {
             if let Some((expr, head)) = self.name_in(level, &name, parts[0].span, described)? {

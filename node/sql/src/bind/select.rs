@@ -1,6 +1,7 @@
 //! Binds one SELECT. Its clauses are bound in the order in which their names become visible.
 
 use crate::bind::expr::bare;
+use crate::bind::instant::instant;
 use crate::bind::query::Query;
 use crate::bind::scope::{Alias, Aliases, Names, Place};
 use crate::bind::tree::{Block, Joins};
@@ -171,7 +172,7 @@ impl Binder<'_, '_> {
         {
             return Ok(item);
         }
-        self.expr(tree)
+        self.expr(tree).map(instant)
     }
 
     pub(super) fn sort_key(&mut self, expr: Expr, key: &ast::OrderByExpr) -> Result<SortKey, Error> {
@@ -262,7 +263,7 @@ impl Binder<'_, '_> {
                 self.name(std::slice::from_ref(name), true)?
             }
             Ast::CompoundIdentifier(name) => self.name(name, true)?,
-            _ => (self.expr(tree)?, None),
+            _ => (instant(self.expr(tree)?), None),
         };
         let head =
             head.map_or_else(|| expr.ty.head(name.clone()), |head| ColumnHead { name: name.clone(), ..head });
@@ -314,6 +315,7 @@ impl Binder<'_, '_> {
     pub fn values(&mut self, trees: &[Ast]) -> Result<Query, Error> {
         let first = self.frame().width;
         let (items, _) = self.within(Names::default(), first, "field list", |binder| binder.exprs(trees))?;
+        let items: Vec<_> = items.into_iter().map(instant).collect();
         let heads = items.iter().enumerate().map(|(at, item)| item.ty.head(format!("column_{at}"))).collect();
         Ok(Query { block: Block { items, ..Block::default() }, heads, names: Names::default() })
     }

@@ -1,5 +1,6 @@
 //! Binds SQL that is stored in the catalogue: CHECK conditions, defaults, generated columns, triggers and routines.
 
+use crate::bind::altered::Assigned;
 use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::tree::Table;
 use crate::bind::{Binder, Reach, refuse};
@@ -15,7 +16,7 @@ use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_base::{Now, Slot};
 use plait_store::check::Condition;
-use plait_store::{Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value};
+use plait_store::{Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value, Zone};
 use sqlparser::ast::Expr as Ast;
 use std::sync::Arc;
 
@@ -38,7 +39,7 @@ impl Binder<'_, '_> {
         let mut target = Target { table, defaults: Vec::new(), generated: Vec::new(), triggers: Vec::new() };
         for (at, column) in info.def.columns.iter().enumerate() {
             if let Some(text) = &column.default_expr {
-                target.defaults.push((at, computed(&info.def, at, text, Reach::Clock)?));
+                target.defaults.push((at, default(&info.def, at, text, &self.zone)?));
             }
             if let Some(generated) = &column.generated {
                 target.generated.push((at, computed(&info.def, at, &generated.text, Reach::Row)?));
@@ -102,7 +103,10 @@ impl Binder<'_, '_> {
 }
 
 /// Runs `bind` in a session of its own. What a table's definition means must not depend on who uses it.
-fn apart<T>(reach: Reach, bind: impl FnOnce(&mut Binder<'_, '_>) -> Result<T, Error>) -> Result<T, Error> {
+pub(super) fn apart<T>(
+    reach: Reach,
+    bind: impl FnOnce(&mut Binder<'_, '_>) -> Result<T, Error>,
+) -> Result<T, Error> {
     let (mut vars, ctx) = (Vars::new(Slot::ALL[0]), Context::alone(Now::default()));
     without_tables(&mut vars, &ctx, |env| bind(&mut Binder::new(env, reach)))
 }
@@ -112,9 +116,11 @@ fn bound(
     def: &TableDef,
     text: &str,
     (reach, clause): (Reach, &'static str),
+    zone: &Zone,
     then: impl FnOnce(&Binder<'_, '_>, Expr) -> Expr,
 ) -> Result<Expr, Error> {
     apart(reach, |binder| {
+        binder.zone = zone.clone();
         binder.first_rules = !text.starts_with(complete::SECOND_RULES);
         let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
         let expr = then(binder, expr);
@@ -128,7 +134,7 @@ fn bound(
 
 /// Returns whether a stored expression follows version 1 of the rules, and can have other values under version 2.
 pub fn needs_first_rules(def: &TableDef, text: &str) -> bool {
-    let bind = |text: &str| bound(def, text, (Reach::Clock, ""), |_, expr| expr);
+    let bind = |text: &str| bound(def, text, (Reach::Clock, ""), &Zone::default(), |_, expr| expr);
     !text.starts_with(complete::SECOND_RULES)
         && match (bind(text), bind(&format!("{}{text}", complete::SECOND_RULES))) {
             (Ok(first), Ok(second)) => !first.args[0].same(&second) || second.any(&mut reads_rules),
@@ -158,7 +164,7 @@ fn reads_rules(part: &Expr) -> bool {
 
 /// Binds the expression of a key.
 pub fn of_key(def: &TableDef, text: &str) -> Result<Expr, Error> {
-    bound(def, text, (Reach::Row, "functional index"), |_, expr| expr)
+    bound(def, text, (Reach::Row, "functional index"), &Zone::default(), |_, expr| expr)
 }
 
 fn heads(def: &TableDef) -> Vec<ColumnHead> {
@@ -168,7 +174,16 @@ fn heads(def: &TableDef) -> Vec<ColumnHead> {
 /// Binds the default or the definition of the column `at`.
 pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<Expr, Error> {
     let clause = if reach == Reach::Row { "GENERATED ALWAYS AS" } else { "DEFAULT" };
-    bound(def, text, (reach, clause), |binder, expr| binder.assignable(expr, def.columns[at].kind))
+    bound(def, text, (reach, clause), &Zone::default(), |binder, expr| {
+        binder.assignable(expr, def.columns[at].kind)
+    })
+}
+
+/// Binds the default of the column `at`. Unlike a generated column, it follows the zone of the session that uses it.
+pub(super) fn default(def: &TableDef, at: usize, text: &str, zone: &Zone) -> Result<Expr, Error> {
+    bound(def, text, (Reach::Clock, "DEFAULT"), zone, |binder, expr| {
+        binder.assignable(expr, def.columns[at].kind)
+    })
 }
 
 /// Refuses a generated column or a computed default whose expression is not allowed.
@@ -221,10 +236,14 @@ pub fn completed(def: &TableDef, text: &str, mode: SqlMode) -> String {
 
 /// Compiles a CHECK condition for the row store, or the expression of a column.
 pub fn compile_check(def: &TableDef, check: &Check) -> Result<Arc<dyn Condition>, Error> {
-    if let Some(at) = check.computes() {
-        return Ok(Arc::new(Formula(computed(def, at, &check.condition, Reach::Row)?)));
-    }
-    Ok(Arc::new(bound(def, &check.condition, (Reach::Row, "CHECK"), |binder, expr| binder.number(expr))?))
+    let text = &check.condition;
+    Ok(match (check.computes(), &def.clock) {
+        (Some(at), Some(clock)) => Arc::new(Assigned::compile(def, at, text, clock)?),
+        (Some(at), None) => Arc::new(Formula(computed(def, at, text, Reach::Row)?)),
+        (None, _) => Arc::new(bound(def, text, (Reach::Row, "CHECK"), &Zone::default(), |binder, expr| {
+            binder.number(expr)
+        })?),
+    })
 }
 
 impl Condition for Expr {

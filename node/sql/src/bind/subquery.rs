@@ -4,6 +4,7 @@
 //! orders among the tables. Any other subquery gets a frame of its own, and runs when its value is needed.
 
 use crate::bind::expr::{bare, comparison, row_parts, wrong_width};
+use crate::bind::instant::instant;
 use crate::bind::query::Query;
 use crate::bind::tree::{Aggregate, Answer, Block, Fold, Frame, From, Grouping, Joins, Part, Subquery};
 use crate::bind::{Binder, Reach, unsupported};
@@ -206,7 +207,7 @@ impl Binder<'_, '_> {
             let query = binder.query(query)?;
             let (joins, mut items) = binder.opened(query, 0)?;
             let (Some(item), true) = (items.pop(), items.is_empty()) else { return wrong_width(1) };
-            let left = binder.import(left, outer);
+            let left = binder.import(instant(left), outer);
             let decides = binder.compare(how, left, item)?.negated(all);
             let arms = vec![Expr::int(1), Expr::int(0)];
             let weight = binder.choice(

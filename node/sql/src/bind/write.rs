@@ -312,9 +312,9 @@ impl Binder<'_, '_> {
         self.for_column(value, &info.def.columns[column]).map(Some)
     }
 
-    fn for_column(&mut self, mut value: Expr, column: &Column) -> Result<Expr, Error> {
+    pub(super) fn for_column(&mut self, mut value: Expr, column: &Column) -> Result<Expr, Error> {
         if column.form == Form::Year && is_moment(value.ty.kind) {
-            value = self.call("YEAR", vec![value])?;
+            value = self.call("YEAR", vec![self.zoned(value)])?;
         }
         match &column.members {
             // A number gives the positions of members, and a negative one has all its bits.

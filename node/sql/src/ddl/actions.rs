@@ -5,10 +5,13 @@ use crate::bind::refuse;
 use crate::ddl::alter::Alter;
 use crate::dispatch::Actions;
 use crate::parse::command::Definition;
+use crate::parse::name::TableRef;
 use crate::script::Control;
 use crate::session::action::{Action, Drops, Work};
+use crate::session::named::{READ_LOCK, has_read_lock};
 use crate::session::temporary::{Define, Defining};
 use crate::session::vars::Vars;
+use crate::users::access::may_define;
 
 fn defining(what: Define) -> Action {
     Action::Aside(Work::Temporary(Box::new(Defining::new(what))))
@@ -19,7 +22,8 @@ pub fn define(definition: Definition, vars: &mut Vars) -> Actions {
     vars.excused = false;
     let alter = Box::new(Alter(definition));
     let Definition::CreateTable(table) = &alter.0 else {
-        let own = matches!(alter.0, Definition::AlterTable(_) | Definition::Truncate(_));
+        let own =
+            matches!(alter.0, Definition::AlterTable(_) | Definition::Truncate(_) | Definition::Optimize(_));
         let name = alter.table().filter(|_| own).map(|table| vars.table(table)).transpose()?;
         let temporary = name.is_some_and(|name| vars.temporary.table(&name).is_some());
         return Ok(vec![if temporary {
@@ -43,6 +47,22 @@ pub fn define(definition: Definition, vars: &mut Vars) -> Actions {
     };
     let fill = Control::Fill { insert, undo: Box::new(undo), commits: !temporary };
     Ok(vec![Action::Script(Control::Quietly(Box::new(create))), Action::Script(fill)])
+}
+
+/// Plans the rebuilds of OPTIMIZE TABLE. They have no results.
+pub fn optimize(tables: &[TableRef], vars: &mut Vars) -> Actions {
+    if vars.locks.has(READ_LOCK) {
+        return Err(has_read_lock());
+    }
+
+    let mut actions = Vec::new();
+    for table in tables {
+        let definition = Definition::Optimize(table.clone());
+        may_define(&definition, vars)?;
+        actions.extend(define(definition, vars)?);
+    }
+
+    Ok(actions.into_iter().map(|action| Action::Script(Control::Quietly(Box::new(action)))).collect())
 }
 
 /// Plans DROP TABLE. A temporary table is dropped in place of a table with its name; with `only_temporary`, no other is.

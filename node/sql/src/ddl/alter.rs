@@ -5,7 +5,7 @@ use crate::parse::command::Definition;
 use crate::parse::name::TableRef;
 use crate::session::Context;
 use crate::session::vars::Vars;
-use plait_store::{Done, Error, ForeignKey, Op, Store, TableDef, TableInfo, Txn, op, rename};
+use plait_store::{Clock, Done, Error, ForeignKey, Op, Store, TableDef, TableInfo, Txn, op, rename};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -59,6 +59,7 @@ impl Alter {
                 let info = it.base_table(table)?;
                 Ok(Some(it.replace(&info, info.def.clone(), None)))
             }
+            Definition::Optimize(table) => optimize(it, table),
             Definition::Users(statement) => crate::users::statements::planned(it, statement),
             Definition::Rename(pairs) => rename(it, pairs).map(Some),
             Definition::CreateView(made) => view::create(it, made),
@@ -100,7 +101,7 @@ impl Alter {
     pub fn table(&self) -> Option<&TableRef> {
         match &self.0 {
             Definition::AlterTable(alter) => Some(&alter.table),
-            Definition::Truncate(table) => Some(table),
+            Definition::Truncate(table) | Definition::Optimize(table) => Some(table),
             Definition::CreateTable(table) => table.like.as_ref(),
             Definition::CreateTrigger(trigger) => Some(&trigger.table),
             _ => None,
@@ -116,6 +117,12 @@ impl Planner<'_> {
     /// Returns whether all nodes follow version 2 of the rules.
     pub fn has_new_rules(&self) -> bool {
         has_new_rules(self.store)
+    }
+
+    /// The session's zone and time, for an ALTER. `None` until all nodes follow version 3 of the rules.
+    pub fn clock(&self) -> Option<Clock> {
+        let is_agreed = self.store.agreed_versions(self.store.applied()).rules > 2;
+        is_agreed.then(|| Clock { zone: self.vars.zone().clone(), now: self.vars.now(self.ctx) })
     }
 
     /// Refuses a collation that a node of the cluster may not know.
@@ -151,10 +158,13 @@ impl Planner<'_> {
 
     /// The operation that gives a table a new definition. Without `cells` the table loses its rows.
     pub fn replace(&self, old: &TableInfo, def: TableDef, cells: Option<Vec<op::Source>>) -> Op {
+        let clock = self.clock();
+        let rebuilds = def.rebuilds && clock.is_some();
+
         Op::Alter(op::Alter {
             table: old.id,
             schema_version: old.schema_version,
-            def: self.for_operation(def),
+            def: self.for_operation(TableDef { clock, rebuilds, ..def }),
             cells,
         })
     }
@@ -168,6 +178,16 @@ impl Planner<'_> {
         self.vars.excused = true;
         Ok(None)
     }
+}
+
+/// Rebuilds a table if that can free memory. A missing table is no error here: the statement's result reports it.
+fn optimize(it: &mut Planner<'_>, table: &TableRef) -> Result<Option<Op>, Error> {
+    let info = it.existing(&it.vars.table(table)?)?;
+
+    Ok(info.filter(|info| info.has_dropped_cells()).map(|info| {
+        let cells = (0..info.def.columns.len()).map(op::Source::Column).collect();
+        it.replace(&info, TableDef { rebuilds: true, ..info.def.clone() }, Some(cells))
+    }))
 }
 
 fn rename(it: &mut Planner<'_>, pairs: &[(TableRef, TableRef)]) -> Result<Op, Error> {

@@ -7,14 +7,18 @@
 use crate::ddl::alter::{Planner, may_move};
 use crate::ddl::column::{collate, defined};
 use crate::ddl::draft::{Draft, size};
-use crate::ddl::{database, hidden, refuse};
+use crate::ddl::{database, hidden, long, not_agreed, refuse};
+use crate::function::Checks;
 use crate::parse::alter::{AlterTable, Change, Dropped, Position};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::expression::{mentions, with_names};
 use crate::parse::types::Declared;
-use plait_store::convert::{implicit_default, now};
+use crate::write::stamp;
+use plait_store::convert::implicit_default;
 use plait_store::op::Source;
-use plait_store::{Check, Error, Form, Op, PRIMARY, TableDef, Value, catalogue, foreign, names, rename};
+use plait_store::{
+    Check, Error, Form, Op, PRIMARY, TableDef, Value, catalogue, changed_columns, foreign, names, rename,
+};
 
 pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, Error> {
     let info = match it.base_table(&alter.table) {
@@ -60,24 +64,38 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
             }
         }
     }
+    if it.clock().is_none() && !it.vars.zone().is_utc() && needs_zone(old, &def, &cells) {
+        return Err(not_agreed("a conversion in another time zone than UTC"));
+    }
+
+    // A dropped TEXT or BLOB may be most of the table, so its memory is freed at once.
+    let drops_long =
+        (0..old.columns.len()).any(|at| long(old.columns[at].kind) && !cells.contains(&Source::Column(at)));
+    let asks_rebuild = alter.forces || alter.options.engine.is_some();
+    def.rebuilds = drops_long || asks_rebuild && (info.has_dropped_cells() || def != *old);
+
     // An unchanged definition does not imply unchanged values: a column may have been dropped and added again.
     let keeps_values = cells.iter().enumerate().all(|(at, source)| *source == Source::Column(at));
     Ok((def != *old || !keeps_values).then(|| it.replace(&info, def, Some(cells))))
 }
 
+/// Returns whether the new values of a column can depend on the session's time zone.
+fn needs_zone(old: &TableDef, new: &TableDef, cells: &[Source]) -> bool {
+    cells.iter().zip(&new.columns).any(|(cell, column)| match (cell, &column.default_expr) {
+        (Source::Column(at), _) => old.columns[*at].kind.is_timestamp() != column.kind.is_timestamp(),
+        (Source::Computed, Some(text)) => {
+            let reads_timestamp =
+                new.columns.iter().any(|it| it.kind.is_timestamp() && mentions(text, &it.name));
+            column.kind.is_timestamp() || reads_timestamp || text.to_ascii_lowercase().contains("unix")
+        }
+        _ => false,
+    })
+}
+
 /// Marks the generated columns whose stored values may be out of date.
 fn recompute(old: &TableDef, new: &TableDef, cells: &mut [Source]) {
-    let mut changed: Vec<&str> = Vec::new();
-    for (cell, column) in cells.iter_mut().zip(&new.columns) {
-        let same = |at: usize| {
-            let was = &old.columns[at];
-            (was.kind, was.form, was.collation, &was.generated)
-                == (column.kind, column.form, column.collation, &column.generated)
-        };
-        if !matches!(cell, Source::Column(at) if same(*at)) {
-            changed.push(&column.name);
-        }
-    }
+    let mut changed: Vec<&str> =
+        changed_columns(old, new, cells).into_iter().map(|at| new.columns[at].name.as_str()).collect();
     for (cell, column) in cells.iter_mut().zip(&new.columns) {
         let Some(generated) = &column.generated else { continue };
         if changed.iter().any(|name| *name == column.name || mentions(&generated.text, name)) {
@@ -164,7 +182,11 @@ impl Altered<'_> {
         self.cells.push(match (&syntax.default, &column.default) {
             _ if syntax.auto_increment || syntax.generated.is_some() => Source::Computed,
             (Some(DefaultValue::Expression(_)), _) => Source::Computed,
-            (Some(DefaultValue::Now), _) => Source::Value(Value::Text(now(column.kind, it.vars.now(it.ctx)))),
+            (Some(DefaultValue::Now), _) => {
+                let checks =
+                    Checks::new(true, Default::default(), it.vars.zone().clone(), it.vars.now(it.ctx), 0);
+                Source::Value(stamp(&column, &checks))
+            }
             (_, Some(value)) => Source::Value(value.clone()),
             _ if column.nullable && !syntax.primary => Source::Value(Value::Null),
             _ => Source::Value(implicit_default(&column)),

@@ -158,11 +158,11 @@ impl Cx<'_, '_> {
     }
 
     fn function(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {
-        let args = values(args, row, self)?;
+        let values = values(args, row, self)?;
         self.arrived();
         let mut call = match self.memory.functions[at].take() {
             Some(call) => call,
-            None => Box::new(Nested::function(&self.annex.functions[at], args, self)?),
+            None => Box::new(Nested::function(&self.annex.functions[at], values, args, self)?),
         };
         let ended = call.resume(self.env);
         if matches!(ended, Err(Stop::Pause)) {

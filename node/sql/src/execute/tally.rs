@@ -144,7 +144,8 @@ fn add_piece(
         // What lies beyond the limit will be cut off.
         Fold::Concat { bytes_max, .. } if key.is_empty() && *bytes > *bytes_max => return Ok(0),
         Fold::Concat { .. } => {
-            args.iter().flat_map(|arg| arg.to_bytes().unwrap_or_default().into_owned()).collect()
+            let shown = args.into_iter().zip(&aggregate.args).map(|(arg, it)| checks.local(arg, it.ty.kind));
+            shown.flat_map(|arg| arg.to_bytes().unwrap_or_default().into_owned()).collect()
         }
         Fold::JsonArray => json(0)?.into_bytes(),
         _ => {

@@ -53,6 +53,8 @@ pub enum Target {
     DateOrZero(ColumnType),
     /// A TIME as a date or date-time, counted from the start of the statement's day.
     Today(ColumnType),
+    /// A DATETIME in the session's zone as a TIMESTAMP of this type.
+    Instant(ColumnType),
     /// A date or time as a number, such as 20240229.
     Digits(ColumnType),
     /// Converts to text in a format that can be compared with dates or times of the given type.
@@ -95,6 +97,7 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             let time = or_null!(dates::clock::read(datum, checks)?);
             Datum::text(or_null!(dates::today_at(time, checks).kept(kind)))
         }
+        Target::Instant(_) => Datum::text(checks.zone.to_utc(&or_null!(datum.to_text()))),
         Target::Digits(kind) => {
             let digits = match kind.is_time() {
                 true => or_null!(Time::of(datum)).0.digits(),

@@ -3,7 +3,7 @@
 use super::patterns::Patterns;
 use plait_base::Wall;
 use plait_store::convert::Mode;
-use plait_store::{Collation, Datum, Error, Fit, Number, Zone};
+use plait_store::{Collation, ColumnType, Datum, Error, Fit, Number, Zone};
 use std::cell::{Cell, RefCell};
 use std::cmp::Ordering;
 use std::sync::LazyLock;
@@ -95,6 +95,16 @@ impl Checks {
     pub(super) fn local_zone(&self) -> &Zone {
         static UTC: LazyLock<Zone> = LazyLock::new(Zone::default);
         if self.generating.get() { &UTC } else { &self.zone }
+    }
+
+    /// Converts a value to the session's local time, if its type `kind` is TIMESTAMP.
+    pub fn local<'a>(&self, datum: Datum<'a>, kind: ColumnType) -> Datum<'a> {
+        match datum {
+            Datum::Text(utc) if kind.is_timestamp() && !self.zone.is_utc() => {
+                Datum::text(self.zone.to_local(&utc))
+            }
+            other => other,
+        }
     }
 
     /// The mode that says which dates a function accepts.

@@ -101,6 +101,9 @@ pub static FUNCTIONS: &[Function] = &[
     }),
 ];
 
+/// `NOW()` as a TIMESTAMP is stored, in UTC.
+pub static UTC_NOW: Function = row("NOW", 0, 1, NOW, utc_now).stable();
+
 /// UNIX_TIMESTAMP of a TIMESTAMP as it is stored, in UTC.
 pub static STORED_SECONDS: Function = row("UNIX_TIMESTAMP", 1, 1, SECONDS, |a, c| {
     let at = or_null!(loose(a, 0, c)?);

@@ -64,9 +64,11 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         Target::Signed | Target::SameBits => BIGINT,
         Target::Unsigned => UBIGINT,
         Target::Fitted { .. } => ColumnType::Text { chars_max: width(inner) },
-        Target::Moment(kind) | Target::DateOrZero(kind) | Target::Today(kind) | Target::Compared(kind) => {
-            kind
-        }
+        Target::Moment(kind)
+        | Target::DateOrZero(kind)
+        | Target::Today(kind)
+        | Target::Instant(kind)
+        | Target::Compared(kind) => kind,
         Target::Text { chars_max, .. } => ColumnType::Text { chars_max: chars_max.unwrap_or(width(inner)) },
         Target::Shown { width: zeros, .. } => ColumnType::Text { chars_max: width(inner).max(zeros.into()) },
         Target::Bytes { bytes_max } => {
@@ -132,6 +134,7 @@ pub fn wider(a: ColumnType, b: ColumnType) -> ColumnType {
         (Bytes { .. }, _) | (_, Bytes { .. }) => Bytes { bytes_max: width(a).max(width(b)) },
         (Text { .. }, _) | (_, Text { .. }) => Text { chars_max: width(a).max(width(b)) },
         (a, b) if a.is_time() && b.is_time() => ColumnType::time(a.fraction().max(b.fraction())),
+        (Timestamp { digits: a }, Timestamp { digits: b }) => Timestamp { digits: a.max(b) },
         (a, b) if is_moment(a) && is_moment(b) => DateTime { digits: a.fraction().max(b.fraction()) },
         (a, b) if is_moment(a) || is_moment(b) => Text { chars_max: width(a).max(width(b)) },
         (Double | Float, _) | (_, Double | Float) => Double,

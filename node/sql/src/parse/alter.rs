@@ -14,6 +14,8 @@ pub struct AlterTable {
     pub if_exists: bool,
     /// True for CREATE INDEX and DROP INDEX, which need another privilege.
     pub is_index_statement: bool,
+    /// True if the statement has the clause FORCE.
+    pub forces: bool,
     pub changes: Vec<Change>,
     pub options: Options,
 }
@@ -79,6 +81,7 @@ impl AlterTable {
             table,
             if_exists: false,
             is_index_statement: !changes.is_empty(),
+            forces: false,
             changes,
             options: Options::default(),
         }
@@ -138,8 +141,12 @@ fn clause(p: &mut Parser<'_>, it: &mut AlterTable) -> Result<(), Error> {
     if let Some(what) = p.eat_one(&["ORDER BY", "DISCARD TABLESPACE", "IMPORT TABLESPACE"]) {
         return unsupported(format!("ALTER TABLE … {what}"));
     }
+    if p.eat("FORCE") {
+        it.forces = true;
+        return Ok(());
+    }
     // As in InnoDB, none of these changes the table.
-    if p.eat_one(&["FORCE", "DISABLE KEYS", "ENABLE KEYS"]).is_some() || manner(p)? {
+    if p.eat_one(&["DISABLE KEYS", "ENABLE KEYS"]).is_some() || manner(p)? {
         return Ok(());
     }
     match p.eat_one(&["ADD", "DROP", "MODIFY", "CHANGE", "ALTER", "RENAME", "CONVERT TO"]) {

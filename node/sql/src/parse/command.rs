@@ -44,6 +44,8 @@ pub enum Definition {
     CreateTable(CreateTable),
     AlterTable(AlterTable),
     Truncate(TableRef),
+    /// The work of OPTIMIZE TABLE for one table.
+    Optimize(TableRef),
     /// Old and new names.
     Rename(Vec<(TableRef, TableRef)>),
     CreateView(CreateView),

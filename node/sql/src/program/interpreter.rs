@@ -14,7 +14,7 @@ use crate::statement::compiled::Parsed;
 use crate::statement::results::push_cell;
 use crate::users::access::Access;
 use crate::write::convert;
-use plait_store::{Collation, ColumnHead, Datum, Error, RowList, Rows, TableId, Value};
+use plait_store::{Collation, ColumnHead, ColumnType, Datum, Error, RowList, Rows, TableId, Value, Zone};
 use std::sync::Arc;
 
 /// Maximum nesting of triggers, functions and procedures.
@@ -25,8 +25,8 @@ const DEPTH_MAX: usize = 16;
 pub struct Locals {
     pub program: Option<Arc<Program>>,
     pub values: Vec<Value>,
-    /// The rows of each open cursor, their width, and the number that were fetched.
-    pub cursors: Vec<Option<(Packed, usize, usize)>>,
+    /// The rows of each open cursor, the types of their columns, and the number that were fetched.
+    pub cursors: Vec<Option<(Packed, Vec<ColumnType>, usize)>>,
     /// The procedure that the last statement has called.
     pub called: Option<Box<Activation>>,
     /// The tables that the statements around this program write.
@@ -66,14 +66,20 @@ pub enum Next {
     End,
 }
 
-/// Gives a variable a value.
-pub fn assign(variable: &Variable, datum: Datum, checks: &Checks, vars: &mut Vars) -> Result<(), Error> {
+/// Gives a variable a value of the type `from`.
+pub fn assign(
+    variable: &Variable,
+    datum: Datum,
+    from: ColumnType,
+    checks: &Checks,
+    vars: &mut Vars,
+) -> Result<(), Error> {
     match (variable, &vars.locals.program) {
-        (Variable::User(name), _) => vars.set_user_var(name, datum),
+        (Variable::User(name), _) => vars.set_user_var(name, checks.local(datum, from)),
         (Variable::Parameter, _) => Ok(()),
         (Variable::Local(at), program) => {
             let column = &program.as_ref().expect("only a program has local variables").locals[*at];
-            vars.locals.values[*at] = convert(column, datum, checks, 1)?;
+            vars.locals.values[*at] = convert(column, datum, from, checks, 1)?;
             Ok(())
         }
     }
@@ -127,14 +133,15 @@ impl Activation {
         Ok(activation)
     }
 
-    /// Begins a function or procedure with these arguments.
+    /// Begins a function or procedure with these arguments, each with its type.
     pub fn of_routine<'d>(
         program: &Arc<Program>,
-        args: impl Iterator<Item = Datum<'d>>,
+        args: impl Iterator<Item = (Datum<'d>, ColumnType)>,
         outs: Vec<(usize, Variable)>,
         cx: &Cx<'_, '_>,
     ) -> Result<Activation, Error> {
-        let values = args.zip(&program.locals).map(|(arg, param)| convert(param, arg, cx.checks, 1));
+        let values =
+            args.zip(&program.locals).map(|((arg, from), param)| convert(param, arg, from, cx.checks, 1));
         Ok(Activation { outs, ..Activation::inside(program, values.collect::<Result<_, _>>()?, cx)? })
     }
 
@@ -147,17 +154,18 @@ impl Activation {
         (*mode, *collation) = vars.exchange_rules(*mode, *collation);
     }
 
-    /// Sets variables to values that are stored ones already.
+    /// Sets variables to values, each with its type.
     fn deliver(
         &mut self,
-        pairs: impl Iterator<Item = (Variable, Value)>,
+        pairs: impl Iterator<Item = (Variable, (Value, ColumnType))>,
         vars: &mut Vars,
     ) -> Result<(), Error> {
         let checks =
-            Checks::new(true, self.program.mode.conversion(), Default::default(), Default::default(), 0);
+            Checks::new(true, self.program.mode.conversion(), vars.zone().clone(), Default::default(), 0);
         self.exchange(vars);
-        let delivered =
-            { pairs }.try_for_each(|(variable, value)| assign(&variable, Datum::of(&value), &checks, vars));
+        let delivered = { pairs }.try_for_each(|(variable, (value, from))| {
+            assign(&variable, Datum::of(&value), from, &checks, vars)
+        });
         self.exchange(vars);
         delivered
     }
@@ -205,18 +213,19 @@ impl Activation {
     }
 
     fn fetch(&mut self, cursor: usize, variables: &[Variable], vars: &mut Vars) -> Result<(), Error> {
-        let Some((rows, width, fetched)) = &mut self.locals.cursors[cursor] else {
+        let Some((rows, kinds, fetched)) = &mut self.locals.cursors[cursor] else {
             return refuse(1326, "24000", "Cursor is not open");
         };
-        if *width != variables.len() {
+        if kinds.len() != variables.len() {
             return refuse(1328, "HY000", "Incorrect number of FETCH variables");
         }
         if *fetched == rows.len() {
             return refuse(1329, "02000", "No data - zero rows fetched, selected, or processed");
         }
-        let mut row = vec![Value::Null; *width];
-        rows.restore(*fetched, &mut row, 0..*width);
+        let mut row = vec![Value::Null; kinds.len()];
+        rows.restore(*fetched, &mut row, 0..kinds.len());
         *fetched += 1;
+        let row = row.into_iter().zip(kinds.clone());
         self.deliver(variables.iter().cloned().zip(row), vars)
     }
 
@@ -283,10 +292,10 @@ impl Interpreter {
     }
 
     /// The row of OUT parameters, once a prepared CALL with some has ended.
-    pub fn parameters(&mut self) -> Option<Rows> {
+    pub fn parameters(&mut self, zone: &Zone) -> Option<Rows> {
         let (columns, values): (Vec<_>, Vec<_>) = std::mem::take(&mut self.parameters).into_iter().unzip();
         let (mut cells, mut rows) = (Vec::new(), RowList::new(columns.len()));
-        columns.iter().zip(&values).for_each(|(head, value)| push_cell(&mut cells, value, head));
+        columns.iter().zip(&values).for_each(|(head, value)| push_cell(&mut cells, value, head, zone));
         rows.push_cells([&cells[..]]);
         (!columns.is_empty()).then_some(Rows { columns, rows })
     }
@@ -329,7 +338,8 @@ impl Interpreter {
                         self.parameters
                             .push((ColumnHead { not_null: false, ..head }, locals.values[*at].clone()));
                     }
-                    let values = outs.into_iter().map(|(at, variable)| (variable, locals.values[at].clone()));
+                    let typed = |at: usize| (locals.values[at].clone(), program.locals[at].kind);
+                    let values = outs.into_iter().map(|(at, variable)| (variable, typed(at)));
                     self.top().deliver(values, vars).map(|()| self.top().at += 1)
                 }
             };

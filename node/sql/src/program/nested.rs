@@ -5,6 +5,7 @@
 
 use crate::bind::{refuse, unsupported};
 use crate::execute::{Cx, Stop};
+use crate::expr::Expr;
 use crate::program::{Activation, Interpreter, Next, Program};
 use crate::session::env::{Env, Place};
 use crate::statement::compiled::Parsed;
@@ -37,8 +38,15 @@ impl Nested {
         }
     }
 
-    pub fn function(program: &Arc<Program>, args: Vec<Datum<'_>>, cx: &Cx<'_, '_>) -> Result<Nested, Error> {
-        Ok(Nested::new(program, Activation::of_routine(program, args.into_iter(), Vec::new(), cx)?, cx))
+    /// `values` are those of the expressions `args`.
+    pub fn function(
+        program: &Arc<Program>,
+        values: Vec<Datum<'_>>,
+        args: &[Expr],
+        cx: &Cx<'_, '_>,
+    ) -> Result<Nested, Error> {
+        let args = values.into_iter().zip(args.iter().map(|arg| arg.ty.kind));
+        Ok(Nested::new(program, Activation::of_routine(program, args, Vec::new(), cx)?, cx))
     }
 
     /// One of the rows is empty if the event has none.

@@ -1,7 +1,7 @@
 //! ANALYZE, CHECK, CHECKSUM, OPTIMIZE and REPAIR TABLE.
 //!
-//! CHECKSUM reads all rows. CHECK reads them through each key, and compares what it finds. The others have nothing to do:
-//! the planner counts rows and keys when it plans, and rows in memory leave no gaps.
+//! CHECKSUM reads all rows. CHECK reads them through each key, and compares what it finds. The others only report here:
+//! the planner counts rows and keys when it plans, and OPTIMIZE has rebuilt its tables before (`ddl::actions`).
 
 use crate::bind::tree::Table;
 use crate::execute::Stop;

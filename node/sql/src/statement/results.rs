@@ -10,7 +10,7 @@ use crate::parse::syntax::Receiver;
 use crate::plan::Query;
 use crate::program::{Activation, assign};
 use crate::statement::run::Ended;
-use plait_store::{ColumnHead, ColumnType, Datum, Done, Error, Form, RowList, Rows, StepResult, Value};
+use plait_store::{ColumnHead, ColumnType, Datum, Done, Error, Form, RowList, Rows, StepResult, Value, Zone};
 
 /// A query in progress.
 pub struct Reading {
@@ -29,15 +29,17 @@ pub struct Reading {
     held: Packed,
 }
 
-/// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them.
+/// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them, and a
+/// TIMESTAMP as its local time.
 #[inline]
-pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead) {
+pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead, zone: &Zone) {
     let text = match (value, head.form) {
         (Value::Double(n), Form::Scaled { scale, .. }) if head.kind == ColumnType::Float => {
             with_scale((n.get() as f32).into(), scale)
         }
         (Value::Double(n), Form::Scaled { scale, .. }) => with_scale(n.get(), scale),
         (Value::Dec(_) | Value::Double(_), _) => value.to_string(),
+        (Value::Text(utc), _) if head.kind.is_timestamp() && !zone.is_utc() => zone.to_local(utc),
         _ => return pack(out, [value]),
     };
     pack(out, [&Value::Text(text)]);
@@ -103,7 +105,7 @@ impl Reading {
             cx.env.vars.found_rows = cx.memory.found.unwrap_or(self.count + self.cursor.skipped());
             return Ok(Ended::Whole(StepResult::Rows(self.part(heads))));
         }
-        self.deliver(effect, items.len(), cx)?;
+        self.deliver(effect, items, cx)?;
         Ok(Ended::Whole(StepResult::Done(Done {
             affected: self.held.len().min(1) as u64,
             ..Done::default()
@@ -118,11 +120,12 @@ impl Reading {
         row: &[Value],
     ) -> Result<(), Stop> {
         cx.attempt(|cx| {
+            let zone = &cx.checks.zone;
             self.cells.clear();
             for (item, head) in items.iter().zip(heads) {
                 match item.as_column() {
-                    Some(id) => push_cell(&mut self.cells, &row[id], head),
-                    None => push_cell(&mut self.cells, &item.eval(row, cx)?.into_value(), head),
+                    Some(id) => push_cell(&mut self.cells, &row[id], head, zone),
+                    None => push_cell(&mut self.cells, &item.eval(row, cx)?.into_value(), head, zone),
                 }
             }
             Ok(())
@@ -139,7 +142,9 @@ impl Reading {
     }
 
     /// Gives the rows to a receiver other than the client.
-    fn deliver(&mut self, effect: &Effect, width: usize, cx: &mut Cx<'_, '_>) -> Result<(), Error> {
+    fn deliver(&mut self, effect: &Effect, items: &[Expr], cx: &mut Cx<'_, '_>) -> Result<(), Error> {
+        let width = items.len();
+        let kinds = items.iter().map(|item| item.ty.kind);
         let mut first = vec![Value::Null; width];
         if self.held.len() > 0 {
             self.held.restore(0, &mut first, 0..width);
@@ -150,16 +155,17 @@ impl Reading {
             }
             Effect::Query { receiver: Receiver::Variables(variables), .. } => {
                 cx.env.vars.found_rows = cx.memory.found.unwrap_or(cx.env.vars.found_rows);
-                for (variable, value) in variables.iter().zip(&first) {
-                    assign(variable, Datum::of(value), cx.checks, cx.env.vars)?;
+                for ((variable, value), kind) in variables.iter().zip(&first).zip(kinds) {
+                    assign(variable, Datum::of(value), kind, cx.checks, cx.env.vars)?;
                 }
             }
             Effect::Query { receiver: Receiver::Cursor(at), .. } => {
                 let rows = std::mem::replace(&mut self.held, Packed::new(cx));
-                cx.env.vars.locals.cursors[*at] = Some((rows, width, 0));
+                cx.env.vars.locals.cursors[*at] = Some((rows, kinds.collect(), 0));
             }
             Effect::Call { program, outs } => {
-                let called = Activation::of_routine(program, first.iter().map(Datum::of), outs.clone(), cx)?;
+                let args = first.iter().map(Datum::of).zip(kinds);
+                let called = Activation::of_routine(program, args, outs.clone(), cx)?;
                 cx.env.vars.locals.called = Some(Box::new(called));
             }
             _ => {}

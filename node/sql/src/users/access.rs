@@ -216,6 +216,7 @@ pub fn may_define(definition: &Definition, vars: &Vars) -> Result<(), Error> {
             })
         }
         Definition::Truncate(table) => vars.may_use(Privilege::DROP, table),
+        Definition::Optimize(table) => vars.may_use(Privilege::INSERT, table),
         Definition::Rename(pairs) => pairs.iter().try_for_each(|(old, new)| may_rename(old, new, vars)),
         Definition::CreateView(view) => vars
             .may_stored(Privilege::CREATE_VIEW.with(replaces(view.if_exists, Privilege::DROP)), &view.name)

@@ -10,7 +10,7 @@ use crate::function::Checks;
 use crate::parse::bulk::Bulk;
 use crate::write::{RowWrite, Rules, Written, convert, evaluate};
 use plait_store::convert::implicit_default;
-use plait_store::{Datum, Done, Error, IdRun, Value};
+use plait_store::{ColumnType, Datum, Done, Error, IdRun, Value};
 
 /// Cost of parsing a value, in steps of evaluation.
 const READ_STEPS: usize = 16;
@@ -53,13 +53,14 @@ fn given_value(
     insert: &Insert,
     at: usize,
     datum: Datum,
+    from: ColumnType,
     checks: &Checks,
     number: u64,
 ) -> Result<Value, Error> {
     let info = &insert.target.table.info;
     let column = &info.def.columns[at];
     match (&column.generated, datum) {
-        (None, datum) => return convert(column, datum, checks, number),
+        (None, datum) => return convert(column, datum, from, checks, number),
         (_, Datum::Null) => {}
         _ if checks.strict => return generated(info, at),
         _ => {
@@ -115,7 +116,7 @@ impl Inserting {
                 number: self.at as u64 + 1,
             };
             if self.row.is_none() {
-                self.row = Some(self.next_row(insert, bulk, rules, cx, row)?);
+                self.row = Some(self.next_row(insert, items, bulk, rules, cx, row)?);
             }
             self.place(insert, rules, records - self.at, cx, row)?;
             (self.row, self.at) = (None, self.at + 1);
@@ -146,6 +147,7 @@ impl Inserting {
     fn next_row(
         &mut self,
         insert: &Insert,
+        items: &[Expr],
         bulk: Option<&Bulk>,
         rules: Rules,
         cx: &mut Cx<'_, '_>,
@@ -186,17 +188,19 @@ impl Inserting {
             Given::Query(carried) => {
                 let places = insert.columns.iter().map(|at| insert.new + at).chain(carried.iter().copied());
                 self.queried.as_ref().expect("the query has run").restore(self.at, row, places);
-                for at in &insert.columns {
+                for (at, item) in insert.columns.iter().zip(items) {
+                    let datum = Datum::of(&row[insert.new + at]);
                     row[insert.new + at] =
-                        given_value(insert, *at, Datum::of(&row[insert.new + at]), cx.checks, rules.number)?;
+                        given_value(insert, *at, datum, item.ty.kind, cx.checks, rules.number)?;
                 }
                 &[]
             }
         };
         while let Some((value, at)) = given.get(self.value).zip(insert.columns.get(self.value)) {
             if let Some(value) = value {
+                let datum = cx.attempt(|cx| value.eval(row, cx))?;
                 row[insert.new + at] =
-                    given_value(insert, *at, cx.attempt(|cx| value.eval(row, cx))?, cx.checks, rules.number)?;
+                    given_value(insert, *at, datum, value.ty.kind, cx.checks, rules.number)?;
             }
             self.value += 1;
         }

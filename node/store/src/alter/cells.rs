@@ -1,7 +1,8 @@
 //! Converts the cells of a row for an ALTER that copies a table.
 //!
-//! An operation that carries an `sql_mode` converts as an INSERT does. One without it is from a log of disk format 7
-//! or earlier, and keeps the effect that it had there.
+//! An operation that carries a clock converts with the code of INSERT, which it gets from [`Compile`]. One that has only
+//! an `sql_mode` follows version 1 or 2 of the rules. One with neither is from a log of disk format 7 or earlier. Both keep
+//! the effect that they had.
 
 use super::AlterRules;
 use crate::check::{Compile, Condition};
@@ -31,83 +32,132 @@ fn no_zero_date(column: &Column, zero: &Value) -> Error {
     Error::Cells { code: 1292, why }
 }
 
-/// The values of a stored row under the new definition. `version` is that of the agreed rules.
-pub fn converted(
-    rules: AlterRules,
-    version: u16,
-    alter: &Alter,
-    old: &TableDef,
-    new: &TableDef,
-    row: &[u8],
-) -> Result<Vec<Value>, Error> {
-    let (values, mode) = (row::kept(row), alter.def.mode);
-    let misfit = |error: Error| match error {
-        Error::NotNull { .. } => Error::Cells { code: 1138, why: "Invalid use of NULL value".into() },
-        error => Error::Cells { code: error.code().0, why: error.to_string() },
-    };
-    let cell = |(cell, column): (&Source, &Column)| match (cell, mode) {
-        (Source::Computed, _) => Ok(convert::implicit_default(column)),
-        (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
-        (Source::Value(value), _) => Err(no_zero_date(column, value)),
-        (Source::Column(at), Some(mode)) => {
-            cast(&old.columns[*at], column, &values[*at], mode, version).map_err(misfit)
-        }
-        (Source::Column(at), None)
-            if old.columns[*at].kind == column.kind
-                && !matches!(column.form, Form::Fixed | Form::Scaled { .. }) =>
-        {
-            Ok(values[*at].clone())
-        }
-        (Source::Column(at), None) => (rules.cast)(column, &values[*at]).map_err(misfit),
-    };
-    let row: Vec<Value> =
-        alter.cells.iter().flatten().zip(&new.columns).map(cell).collect::<Result<_, _>>()?;
-    let fits = if mode.is_some() { row::fits } else { row::fitted };
-    new.columns.iter().zip(&row).try_for_each(|(column, value)| fits(column, value)).map_err(misfit)?;
-    Ok(row)
+/// An error of a cell, as an error of the ALTER.
+fn of_alter(error: Error) -> Error {
+    Error::Cells { code: error.code().0, why: error.to_string() }
 }
 
-/// The compiled expressions of the computed columns, by position. Each is compiled when the first row needs it.
-pub struct Formulas {
+/// Converts the rows of one ALTER.
+pub struct Converter {
+    compile: Compile,
+    /// The compiled expression or conversion of each new column, by position. It is compiled when the first row needs it.
     compiled: BTreeMap<usize, Arc<dyn Condition>>,
-    /// Version 1 of the rules compiles an expression as a condition, which makes a number of a date or an ENUM. Later
-    /// versions compute what an INSERT would.
-    pub rules: u16,
+    /// The version of the agreed rules. Version 1 compiles an expression as a condition, which makes a number of a date
+    /// or an ENUM. Later versions compute what an INSERT would.
+    version: u16,
 }
 
-impl Formulas {
-    pub fn new(rules: u16) -> Formulas {
-        Formulas { compiled: BTreeMap::new(), rules }
+impl Converter {
+    pub fn new(compile: Compile, version: u16) -> Converter {
+        Converter { compile, compiled: BTreeMap::new(), version }
     }
 
-    /// Computes the cells whose source is [`Source::Computed`], from left to right. `before` rows were copied already.
-    pub fn fill(
+    /// The values of a stored row under the new definition. `number` counts the rows from 1.
+    pub fn row(
         &mut self,
-        compile: Compile,
+        rules: AlterRules,
         alter: &Alter,
-        def: &TableDef,
-        before: u64,
-        row: &mut [Value],
-    ) -> Result<(), Error> {
-        let computed =
-            alter.cells.iter().flatten().enumerate().filter(|(_, cell)| **cell == Source::Computed);
-        for (at, _) in computed {
+        (old, new): (&TableDef, &TableDef),
+        row: &[u8],
+        number: u64,
+    ) -> Result<Vec<Value>, Error> {
+        let (values, mode) = (row::kept(row), alter.def.mode);
+        let misfit = |error: Error| match error {
+            Error::NotNull { .. } => Error::Cells { code: 1138, why: "Invalid use of NULL value".into() },
+            error => of_alter(error),
+        };
+        let cell = |(to, (cell, column)): (usize, (&Source, &Column))| match (cell, mode) {
+            (Source::Computed, _) => Ok(convert::implicit_default(column)),
+            (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
+            (Source::Value(value), _) => Err(no_zero_date(column, value)),
+            (Source::Column(at), Some(_)) => {
+                self.cell(alter, &old.columns[*at], (to, column), &values[*at], number).map_err(misfit)
+            }
+            (Source::Column(at), None)
+                if old.columns[*at].kind == column.kind
+                    && !matches!(column.form, Form::Fixed | Form::Scaled { .. }) =>
+            {
+                Ok(values[*at].clone())
+            }
+            (Source::Column(at), None) => (rules.cast)(column, &values[*at]).map_err(misfit),
+        };
+        let mut row: Vec<Value> =
+            alter.cells.iter().flatten().zip(&new.columns).enumerate().map(cell).collect::<Result<_, _>>()?;
+        let fits = if mode.is_some() { row::fits } else { row::fitted };
+        new.columns.iter().zip(&row).try_for_each(|(column, value)| fits(column, value)).map_err(misfit)?;
+
+        self.fill(alter, new, number, &mut row).map_err(of_alter)?;
+        Ok(row)
+    }
+
+    /// Converts one value for the new column at position `to`.
+    fn cell(
+        &mut self,
+        alter: &Alter,
+        old: &Column,
+        (to, new): (usize, &Column),
+        value: &Value,
+        number: u64,
+    ) -> Result<Value, Error> {
+        let mode = alter.def.mode.unwrap_or_default();
+        if *value == Value::Null && !new.nullable {
+            match &alter.def.clock {
+                Some(clock) if new.kind.is_timestamp() => {
+                    return Ok(Value::Text(convert::now(new.kind, clock.now)));
+                }
+                _ if !mode.strict => return Ok(convert::implicit_default(new)),
+                _ => {}
+            }
+        }
+
+        // A column that keeps its type keeps its values, even a zero date that the mode would refuse.
+        if (old.kind, old.form, &old.members) == (new.kind, new.form, &new.members)
+            && row::fits(new, value).is_ok()
+        {
+            return Ok(value.clone());
+        }
+        if alter.def.clock.is_none() {
+            return cast(old, new, value, mode, self.version);
+        }
+
+        let conversion = match self.compiled.entry(to) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(slot) => {
+                let pair = TableDef { columns: vec![old.clone(), new.clone()], ..alter.def.clone() };
+                slot.insert((self.compile)(&pair, &Check::conversion())?)
+            }
+        };
+        conversion.cell(std::slice::from_ref(value), number)
+    }
+
+    /// Computes the cells whose source is [`Source::Computed`], from left to right.
+    fn fill(&mut self, alter: &Alter, def: &TableDef, number: u64, row: &mut [Value]) -> Result<(), Error> {
+        let cells = alter.cells.as_deref().unwrap_or_default();
+        let computed = (0..cells.len()).filter(|at| cells[*at] == Source::Computed);
+        // As in an INSERT, defaults come first, because a generated column may read a later column.
+        let is_default = |at: &usize| alter.def.clock.is_some() && def.columns[*at].default_expr.is_some();
+
+        for at in computed.clone().filter(is_default) {
+            row[at] = self.formula(&alter.def, at)?.cell(row, number)?;
+            row::fits(&def.columns[at], &row[at])?;
+        }
+
+        for at in computed.filter(|at| !is_default(at)) {
             let column = &def.columns[at];
             let datum = match def.auto_increment == Some(at) {
-                true => Ok(Datum::unsigned(before.saturating_add(alter.def.ids_from.max(1) as u64))),
-                false => self.formula(compile, def, at).and_then(|formula| formula.value(row)),
+                true => Datum::unsigned((number - 1).saturating_add(alter.def.ids_from.max(1) as u64)),
+                false => self.formula(def, at)?.value(row)?,
             };
             let mode = alter.def.mode.unwrap_or_default();
-            let mode = if self.rules > 1 && column.generated.is_some() { mode.of_generated() } else { mode };
-            let value =
-                datum.and_then(|datum| convert::assign(column, datum, mode, before + 1, &mut |_, _| {}));
-            let value = value.and_then(|value| row::fits(column, &value).map(|()| value));
-            row[at] = value.map_err(|error| Error::Cells { code: error.code().0, why: error.to_string() })?;
+            let mode =
+                if self.version > 1 && column.generated.is_some() { mode.of_generated() } else { mode };
+            row[at] = convert::assign(column, datum, mode, number, &mut |_, _| {})?;
+            row::fits(column, &row[at])?;
         }
         Ok(())
     }
 
-    fn formula(&mut self, compile: Compile, def: &TableDef, at: usize) -> Result<&dyn Condition, Error> {
+    fn formula(&mut self, def: &TableDef, at: usize) -> Result<&dyn Condition, Error> {
         let slot = match self.compiled.entry(at) {
             Entry::Occupied(known) => return Ok(&**known.into_mut()),
             Entry::Vacant(slot) => slot,
@@ -116,24 +166,16 @@ impl Formulas {
         let text =
             column.generated.as_ref().map(|generated| &generated.text).or(column.default_expr.as_ref());
         let formula = Check::formula(at, text.map_or("", String::as_str));
-        let check = if self.rules > 1 { formula } else { Check { column: None, ..formula } };
-        // Every node computes the values by itself, so they may depend on nothing but the row.
+        let check = if self.version > 1 { formula } else { Check { column: None, ..formula } };
+        // Every node computes the values by itself, so they may depend on nothing but the row and the operation.
         let what = "a new column in a table with rows, whose default depends on more than its row";
-        Ok(&**slot.insert(compile(def, &check).map_err(|_| Error::Unsupported { what: what.into() })?))
+        Ok(&**slot.insert((self.compile)(def, &check).map_err(|_| Error::Unsupported { what: what.into() })?))
     }
 }
 
+/// Converts a value by version 1 or 2 of the rules. Its results must not change.
 fn cast(old: &Column, new: &Column, value: &Value, mode: Mode, version: u16) -> Result<Value, Error> {
     use ColumnType::{Bytes, Text};
-    if *value == Value::Null && !new.nullable && !mode.strict {
-        return Ok(convert::implicit_default(new));
-    }
-    // A column that keeps its type keeps its values, even a zero date that the mode would refuse.
-    if (old.kind, old.form, &old.members) == (new.kind, new.form, &new.members)
-        && row::fits(new, value).is_ok()
-    {
-        return Ok(value.clone());
-    }
     let numeric = !matches!(new.kind, Text { .. } | Bytes { .. }) && !is_moment(new.kind);
     let datum = match (value, &old.members) {
         (Value::Text(text), Some(members)) if numeric => Datum::unsigned(members.number(text)),
@@ -178,7 +220,8 @@ mod tests {
                 let altered = |mode| {
                     let (def, cells) = (TableDef { mode, ..def(kind) }, Some(vec![source.clone()]));
                     let alter = Alter { table: TableId(1), schema_version: 1, def, cells };
-                    converted(AlterRules::default(), 1, &alter, &old, &alter.def, &row)
+                    Converter::new(|_, _| unreachable!("no column is computed"), 1)
+                        .row(AlterRules::default(), &alter, (&old, &alter.def), &row, 1)
                         .map_err(|error| error.code().0)
                 };
                 assert_eq!(altered(None), Err(1292));

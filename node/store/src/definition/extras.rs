@@ -3,9 +3,11 @@
 //! Each field that differs from its default is one *extra*: a tag, the position of its column or key, and its value.
 //! Invariant: a definition without extras has the bytes that it had in format 7.
 
-use super::{Event, Generated, TableDef, Trigger};
+use super::{Clock, Event, Generated, TableDef, Trigger};
 use crate::collation::Collation;
+use crate::value::Zone;
 use crate::value::convert::Mode;
+use plait_base::Wall;
 use plait_base::codec::{Error, Reader, Writer};
 
 const END: u8 = 0;
@@ -23,6 +25,12 @@ const TRIGGER_COLLATIONS: u8 = 10;
 const HIDDEN: u8 = 11;
 const PRIMARY_PART: u8 = 12;
 const RESTARTS_IDS: u8 = 13;
+// The following are written only once a cluster has agreed on version 3.
+const CLOCK: u8 = 14;
+const REBUILDS: u8 = 15;
+
+/// Maximum distance of a statement's time from 1970, in microseconds. Sums with such a time do not overflow.
+const NOW_MAX: u64 = 1 << 60;
 
 /// Encodes the extras of a definition. The result is empty if there are none.
 pub fn encode(def: &TableDef) -> Vec<u8> {
@@ -38,6 +46,12 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
     }
     if def.restarts_ids {
         w.u8(RESTARTS_IDS);
+    }
+    if let Some(clock) = &def.clock {
+        clock.zone.encode(w.u8(CLOCK).i64(clock.now.0));
+    }
+    if def.rebuilds {
+        w.u8(REBUILDS);
     }
     for (prefix, desc) in &def.primary_parts {
         w.u8(PRIMARY_PART).u32(*prefix).bool(*desc);
@@ -95,6 +109,8 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
             HIDDEN => one(r, &mut def.columns)?.hidden = true,
             PRIMARY_PART => def.primary_parts.push((r.u32()?, r.bool()?)),
             RESTARTS_IDS => def.restarts_ids = true,
+            CLOCK => def.clock = Some(clock(r)?),
+            REBUILDS => def.rebuilds = true,
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
             COLLATION => {
                 let column = one(r, &mut def.columns)?;
@@ -130,6 +146,18 @@ fn text(r: &mut Reader<'_>) -> Result<String, Error> {
 fn collation(r: &mut Reader<'_>) -> Result<Collation, Error> {
     let id = r.u16()?;
     Collation::of_id(id).ok_or(Error::Tag { what: "a collation", tag: id.into() })
+}
+
+fn clock(r: &mut Reader<'_>) -> Result<Clock, Error> {
+    let now = r.i64()?;
+    if now.unsigned_abs() > NOW_MAX {
+        return Err(Error::TooLarge {
+            what: "the time of a statement",
+            got: now.unsigned_abs(),
+            max: NOW_MAX,
+        });
+    }
+    Ok(Clock { now: Wall(now), zone: Zone::decode(r)? })
 }
 
 fn trigger(r: &mut Reader<'_>) -> Result<Trigger, Error> {

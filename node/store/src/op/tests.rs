@@ -73,6 +73,9 @@ fn the_others_come_back() {
     let def = TableDef {
         primary_parts: vec![(3, true)],
         restarts_ids: true,
+        clock: crate::Zone::named("Europe/Berlin")
+            .map(|zone| crate::Clock { zone, now: plait_base::Wall(7) }),
+        rebuilds: true,
         name: "t".into(),
         columns: vec![
             Column {
