@@ -20,6 +20,8 @@ pub(crate) mod trigger;
 pub(crate) mod view;
 pub(crate) mod written;
 
+pub(crate) use draft::size;
+
 use plait_store::{ColumnType, Error};
 
 pub fn refuse(code: u16, state: &'static str, message: impl Into<String>) -> Error {

@@ -179,7 +179,7 @@ impl Binder<'_, '_> {
             self.takes_long()?;
         }
         if function.takes == Takes::Comparable {
-            self.align_zones(&mut args);
+            self.align_instants(&mut args);
         }
         let is_json =
             matches!(function.takes, Takes::Comparable | Takes::Compared) && self.as_json(&mut args);

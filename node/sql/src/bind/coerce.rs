@@ -229,8 +229,8 @@ impl Binder<'_, '_> {
             now_as_instant(&mut expr);
         }
         self.dated(&mut expr, kind);
-        if let (ColumnType::Text { chars_max }, None) = (kind, &expr.ty.members) {
-            expr = self.shown_within(expr, chars_max);
+        if let (Some(size), None) = (crate::ddl::size(kind), &expr.ty.members) {
+            expr = self.shown_within(expr, size);
         }
         // Bytes of a connection with one byte for a character have arrived as a text.
         if matches!(kind, ColumnType::Bytes { .. })
@@ -276,7 +276,7 @@ impl Binder<'_, '_> {
     /// Converts the possible results of an expression to one type, so that equal values look the same in all rows.
     /// Returns that type.
     pub(super) fn unite(&self, mut values: Vec<&mut Expr>, operation: &str) -> Result<Type, Error> {
-        self.align_zones(&mut values);
+        self.align_instants(&mut values);
         let ty = widest(values.iter().map(|value| &value.ty), operation)?;
         values.iter_mut().for_each(|value| self.widen(value, &ty));
         let collation = self.env.vars.connection_collation();

@@ -6,10 +6,11 @@
 //! Invariant: the value of an expression of the type TIMESTAMP is in UTC. Its local time has the type DATETIME.
 //! Not here: the conversions for a column (`write::convert`) and for the client (`statement::results`).
 
-use crate::bind::Binder;
+use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Type};
-use crate::function;
+use crate::function::{self, Target};
 use plait_store::ColumnType;
+use std::borrow::BorrowMut;
 
 /// Takes the conversion to local time off a TIMESTAMP. Any other value stays as it is.
 pub fn instant(mut expr: Expr) -> Expr {
@@ -40,9 +41,9 @@ impl Binder<'_, '_> {
         }
     }
 
-    /// Prepares values that are compared or chosen from. If all are TIMESTAMPs, they stay instants. Otherwise they meet
+    /// Prepares values that are compared. If all are TIMESTAMPs, they stay instants. Otherwise they meet
     /// in local time.
-    pub(super) fn align_zones<E: std::borrow::BorrowMut<Expr>>(&self, values: &mut [E]) {
+    pub(super) fn align_zones<E: BorrowMut<Expr>>(&self, values: &mut [E]) {
         if self.zone.is_utc() {
             return;
         }
@@ -53,6 +54,25 @@ impl Binder<'_, '_> {
 
         for value in values.iter_mut().map(E::borrow_mut) {
             *value = if are_instants { instant(value.take()) } else { self.zoned(value.take()) };
+        }
+    }
+
+    /// Like [`align_zones`](Binder::align_zones), for the possible results of an expression. TIMESTAMPs also get the same
+    /// digits, so that the result is one too. A table's definition keeps its meaning, in which that is not done.
+    pub(super) fn align_instants<E: BorrowMut<Expr>>(&self, values: &mut [E]) {
+        self.align_zones(values);
+
+        let kinds =
+            values.iter().map(E::borrow).filter(|value| !value.ty.is_null()).map(|value| value.ty.kind);
+        if self.reach == Reach::Row || !kinds.clone().all(ColumnType::is_timestamp) {
+            return;
+        }
+
+        let Some(finest) = kinds.max_by_key(|kind| kind.fraction()) else { return };
+        for value in values.iter_mut().map(E::borrow_mut) {
+            if value.ty.kind != finest && !value.ty.is_null() {
+                self.convert(value, Target::Compared(finest));
+            }
         }
     }
 }

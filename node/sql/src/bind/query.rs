@@ -251,8 +251,10 @@ impl Binder<'_, '_> {
         }
         let (mut heads, mut types) = (Vec::new(), Vec::new());
         for at in 0..parts[0].heads.len() {
-            let ty = widest(parts.iter().map(|part| &part.block.items[at].ty), "UNION")?;
-            parts.iter_mut().for_each(|part| self.widen(&mut part.block.items[at], &ty));
+            let mut items: Vec<_> = parts.iter_mut().map(|part| &mut part.block.items[at]).collect();
+            self.align_instants(&mut items);
+            let ty = widest(items.iter().map(|item| &item.ty), "UNION")?;
+            items.into_iter().for_each(|item| self.widen(item, &ty));
             heads.push(ty.head(parts[0].heads[at].name.clone()));
             types.push(ty);
         }

@@ -6,11 +6,12 @@ use crate::bind::stored::Target;
 use crate::bind::tree::{Block, Joins, Source, Table};
 use crate::bind::{Binder, Query, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
+use crate::function::Target as Cast;
 use crate::parse::name::TableRef;
 use crate::parse::syntax::{self, Choice, Layout, Receiver, Variable, What, is_default};
 use crate::program::{Direction, Program};
 use crate::users::rights::Privilege;
-use plait_store::{Column, ColumnHead, Error, Form, TableInfo, is_moment};
+use plait_store::{Column, ColumnHead, ColumnType, Error, Form, TableInfo, is_moment};
 use sqlparser::ast::{Expr as Ast, Value as AstValue, ValueWithSpan};
 use std::sync::Arc;
 
@@ -313,14 +314,24 @@ impl Binder<'_, '_> {
     }
 
     pub(super) fn for_column(&mut self, mut value: Expr, column: &Column) -> Result<Expr, Error> {
-        if column.form == Form::Year && is_moment(value.ty.kind) {
-            value = self.call("YEAR", vec![self.zoned(value)])?;
+        match (value.ty.kind, column.kind) {
+            (from, _) if !is_moment(from) => {}
+            _ if column.form == Form::Year => value = self.call("YEAR", vec![self.zoned(value)])?,
+            (ColumnType::Date, to) if to.is_time() => {
+                self.convert(&mut value, Cast::DateOrZero(ColumnType::DateTime { digits: 0 }));
+            }
+            // The fraction is cut off, because rounding could give a second 60.
+            (from, ColumnType::Int { .. } | ColumnType::UInt { .. }) => {
+                let whole =
+                    if from.is_time() { ColumnType::Time } else { ColumnType::DateTime { digits: 0 } };
+                value = self.zoned(value);
+                self.convert(&mut value, Cast::Digits(whole));
+            }
+            _ => {}
         }
         match &column.members {
             // A number gives the positions of members, and a negative one has all its bits.
-            Some(members) if members.set && value.ty.is_integer() => {
-                self.cast(value, crate::function::Target::Unsigned)
-            }
+            Some(members) if members.set && value.ty.is_integer() => self.cast(value, Cast::Unsigned),
             Some(_) if value.ty.is_number() => Ok(value),
             _ => Ok(self.assignable(value, column.kind)),
         }

@@ -134,7 +134,6 @@ pub fn wider(a: ColumnType, b: ColumnType) -> ColumnType {
         (Bytes { .. }, _) | (_, Bytes { .. }) => Bytes { bytes_max: width(a).max(width(b)) },
         (Text { .. }, _) | (_, Text { .. }) => Text { chars_max: width(a).max(width(b)) },
         (a, b) if a.is_time() && b.is_time() => ColumnType::time(a.fraction().max(b.fraction())),
-        (Timestamp { digits: a }, Timestamp { digits: b }) => Timestamp { digits: a.max(b) },
         (a, b) if is_moment(a) && is_moment(b) => DateTime { digits: a.fraction().max(b.fraction()) },
         (a, b) if is_moment(a) || is_moment(b) => Text { chars_max: width(a).max(width(b)) },
         (Double | Float, _) | (_, Double | Float) => Double,

@@ -59,6 +59,51 @@ fn a_full_store_refuses_only_what_makes_it_larger() {
 }
 
 #[test]
+fn a_full_store_gets_the_memory_of_a_dropped_column_back() {
+    const SHORTEN: &str = "ALTER TABLE t MODIFY body VARCHAR(1000)";
+    const DROP: &str = "ALTER TABLE t DROP body";
+
+    for texts in [
+        &[DROP][..],
+        &[SHORTEN, DROP, "OPTIMIZE TABLE t"],
+        &[SHORTEN, DROP, "OPTIMIZE TABLE missing, t"],
+        &[SHORTEN, DROP, "ALTER TABLE t FORCE"],
+        &[SHORTEN, DROP, "ALTER TABLE t ENGINE = InnoDB"],
+        &[SHORTEN, "ALTER TABLE t DROP body, FORCE"],
+    ] {
+        let (mut cluster, mut session) = filled();
+        let (last, first) = texts.split_last().expect("there is a statement");
+        first.iter().for_each(|text| drop(done(&mut cluster, &mut session, text)));
+        limit(&mut cluster, 10_000);
+        assert_eq!(code(&mut cluster, &mut session, "INSERT INTO t (id) VALUES (99)"), 1114, "{texts:?}");
+
+        done(&mut cluster, &mut session, last);
+        assert!(cluster.nodes[2].store.usage().bytes < 3000, "{texts:?}");
+        let kept = done(&mut cluster, &mut session, "SELECT COUNT(*), MAX(id) FROM t WHERE n = 1");
+        assert_eq!(pairs_of(&kept[0]), [(20, 19)]);
+        done(&mut cluster, &mut session, "INSERT INTO t (id) VALUES (99)");
+    }
+}
+
+#[test]
+fn a_full_store_drops_a_column_in_place_if_a_copy_would_be_larger() {
+    let (mut cluster, mut session) = filled();
+    done(
+        &mut cluster,
+        &mut session,
+        "ALTER TABLE t ADD unused TEXT, ADD wide CHAR(99) DEFAULT 'a default that no stored row has, and that is longer than a key'",
+    );
+    limit(&mut cluster, 10_000);
+    let before = cluster.nodes[0].store.usage().bytes;
+
+    for text in ["ALTER TABLE t DROP unused, DROP n", "OPTIMIZE TABLE t", "ALTER TABLE t FORCE"] {
+        done(&mut cluster, &mut session, text);
+        assert!(cluster.nodes[0].store.usage().bytes <= before, "{text}");
+    }
+    assert_eq!(code(&mut cluster, &mut session, "SELECT unused FROM t"), 1054);
+}
+
+#[test]
 fn of_two_transactions_that_fit_alone_the_second_is_refused() {
     let (mut cluster, mut one) = filled();
     let (mut other, bytes) = (cluster.session(2), cluster.nodes[0].store.usage().bytes);

@@ -11,6 +11,7 @@ mod costs;
 mod flat;
 mod kept;
 mod older;
+mod pairs;
 mod planner;
 mod reads;
 mod starts;
@@ -309,6 +310,7 @@ macro_rules! scripts {
 
 scripts!(
     aggregates,
+    altered,
     binaries,
     blanks,
     checks,
@@ -336,6 +338,7 @@ scripts!(
     indexes,
     inserts,
     instant,
+    instants,
     isolation,
     joins,
     json,

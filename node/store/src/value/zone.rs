@@ -162,7 +162,8 @@ impl Zone {
 
     /// Converts a date-time in this zone to the stored text of a TIMESTAMP.
     pub fn to_utc(&self, text: &str) -> String {
-        moved(text, |local| self.utc_micros(local))
+        // As in MariaDB, a time that the clocks skip keeps its fraction.
+        moved(text, |local| self.utc_micros(local - local.rem_euclid(SECOND)) + local.rem_euclid(SECOND))
     }
 }
 

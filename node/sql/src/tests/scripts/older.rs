@@ -1,6 +1,9 @@
 //! Tests that definitions of older releases keep their meaning, and that a cluster with such a node stores no newer ones.
 
+use crate::request::Request;
+use crate::session::{Context, Progress};
 use crate::tests::scripts::{Node, rows};
+use plait_store::{Op, Versions};
 
 const TABLE: &str = "(id INT PRIMARY KEY, n INT CHECK (n > 0), s VARCHAR(9), e ENUM('a', 'b'), j JSON, t TIME(1), \
                      word VARCHAR(9) AS (REGEXP_REPLACE(s, '\\\\W', '')), listed INT AS (e IN (1, '2')), \
@@ -59,4 +62,42 @@ fn newer_definitions_wait_until_all_nodes_know_them() {
     }
     node.agree();
     newer.into_iter().for_each(|text| drop(rows(&mut node, text)));
+}
+
+/// A node in a cluster with one of release 33cc512, and a table with one row.
+fn of_second_rules() -> Node {
+    let mut node = Node::of_first_rules(1000);
+    node.apply(&Op::Edit(Versions { rules: 2, ..Versions::BUILD }.first_agreement()).encode());
+    rows(&mut node, "CREATE TABLE t (ts TIMESTAMP NULL, f FLOAT, body TEXT)");
+    rows(&mut node, "INSERT INTO t VALUES ('2020-01-01 08:00:00', 1.1, 'a')");
+    node
+}
+
+#[test]
+fn an_alter_converts_as_before_until_all_nodes_know_the_third_rules() {
+    let mut node = of_second_rules();
+    rows(&mut node, "SET time_zone = '+02:00'");
+    for text in ["ALTER TABLE t MODIFY ts DATETIME", "ALTER TABLE t ADD d DATETIME DEFAULT (ts)"] {
+        let refused = node.sql("s", text).expect_err(text);
+        assert!(refused.to_string().contains("until all nodes run this release"), "{text}: {refused}");
+    }
+
+    rows(&mut node, "ALTER TABLE t MODIFY f DOUBLE");
+    assert_eq!(node.told("s", "SELECT ts, f FROM t"), "ts | f\n= 2020-01-01 10:00:00 | 1.1\n");
+}
+
+#[test]
+fn older_nodes_get_no_operation_that_they_cannot_read() {
+    for text in ["ALTER TABLE t MODIFY ts DATETIME", "ALTER TABLE t DROP body, FORCE", "TRUNCATE t"] {
+        let mut node = of_second_rules();
+        let mut session = node.session("s");
+        session.start(Request::Sql { text: text.into(), multi: false }).expect("it is idle");
+
+        let ctx = Context::alone(Default::default());
+        let Progress::Order(op) = session.run(&node.store, &mut node.local, &ctx, &mut 1000) else {
+            panic!("{text} orders an operation")
+        };
+        let Ok(Op::Alter(alter)) = Op::decode(&op) else { panic!("{text} is an ALTER") };
+        assert_eq!((alter.def.clock, alter.def.rebuilds), (None, false), "{text}");
+    }
 }
