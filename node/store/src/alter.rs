@@ -3,7 +3,8 @@
 //! Most alterations leave the rows as they are. An added or dropped column changes only the definition, which
 //! says how older rows are read (`layout`). New keys and conditions are built or checked row by row. Only an
 //! alteration that changes stored values, the primary key or the auto-increment column copies the rows into
-//! another table, and so does one that is asked to free the cells of dropped columns. When the copy is complete, it takes the old table's name.
+//! another table, and so does one that is asked to free the cells of dropped columns. When the copy is complete, it
+//! takes the old table's name.
 //! Invariant: nothing of an alteration is visible before it is complete, and a refused alteration changes
 //! nothing. A transaction that read the old table cannot commit on the new one, because the schema version or
 //! the table id differs.

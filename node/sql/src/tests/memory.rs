@@ -91,7 +91,7 @@ fn a_full_store_drops_a_column_in_place_if_a_copy_would_be_larger() {
     done(
         &mut cluster,
         &mut session,
-        "ALTER TABLE t ADD unused TEXT, ADD wide CHAR(99) DEFAULT 'a default that no stored row has, and that is longer than a key'",
+        "ALTER TABLE t ADD unused TEXT, ADD wide BINARY(99) DEFAULT 'in no stored row'",
     );
     limit(&mut cluster, 10_000);
     let before = cluster.nodes[0].store.usage().bytes;

@@ -143,7 +143,7 @@ impl Case {
         );
 
         let row = altered.lines().last().and_then(|line| line.strip_prefix("= ")?.split_once(" | "));
-        row.unwrap_or_else(|| panic!("{self:?}: {altered}")).0.to_owned()
+        row.unwrap_or_else(|| panic!("{self:?}: {altered}")).0.replace('\0', "\\0")
     }
 
     /// Statements that print one line. As MySQL and Plait do, MariaDB is to round fractions of a second.
@@ -183,7 +183,7 @@ fn ask_mariadb(socket: &str, cases: &[Case]) -> String {
     // The answers are short enough to wait in the pipe.
     let script: String = cases.iter().map(Case::for_mariadb).collect();
     client.stdin.take().expect("a pipe").write_all(script.as_bytes()).expect("the client reads");
-    String::from_utf8_lossy(&client.wait_with_output().expect("the client ends").stdout).into_owned()
+    String::from_utf8_lossy(&client.wait_with_output().expect("the client ends").stdout).replace('\0', "\\0")
 }
 
 #[test]
