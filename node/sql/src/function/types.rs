@@ -64,9 +64,11 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         Target::Signed | Target::SameBits => BIGINT,
         Target::Unsigned => UBIGINT,
         Target::Fitted { .. } => ColumnType::Text { chars_max: width(inner) },
-        Target::Moment(kind) | Target::DateOrZero(kind) | Target::Today(kind) | Target::Compared(kind) => {
-            kind
-        }
+        Target::Moment(kind)
+        | Target::DateOrZero(kind)
+        | Target::Today(kind)
+        | Target::Instant(kind)
+        | Target::Compared(kind) => kind,
         Target::Text { chars_max, .. } => ColumnType::Text { chars_max: chars_max.unwrap_or(width(inner)) },
         Target::Shown { width: zeros, .. } => ColumnType::Text { chars_max: width(inner).max(zeros.into()) },
         Target::Bytes { bytes_max } => {
