@@ -12,6 +12,7 @@ mod dependence;
 mod equalities;
 mod estimate;
 pub(crate) mod explain;
+mod fallback;
 mod graph;
 mod groups;
 mod joins;

@@ -10,12 +10,12 @@ use crate::function::operators::Comparison;
 use crate::plan::estimate::{HASH_ROW, SORT_ROW, selectivity};
 use crate::plan::graph::{Condition, Graph, Kind, Mask, Member, Nest, OUTSIDE};
 use crate::plan::tree::{Distinct, Exists, Optional, Plan};
-use crate::plan::{Planner, filtered};
+use crate::plan::{Planner, fallback, filtered};
 use std::sync::Arc;
 
 /// At most this many members are tried as the first of a nest.
 const STARTS_MAX: usize = 6;
-/// After this many tries in one statement, the remaining members are joined in their written order.
+/// After this many tries in one statement, the remaining members are ordered without estimates (`fallback`).
 const TRIES_MAX: usize = 5_000;
 /// What one more row is assumed to cost the members that follow.
 const ROW_AHEAD: f64 = 8.0;
@@ -172,7 +172,7 @@ impl Planner<'_, '_> {
         start.filter(&ready);
         start.step.rows = wish.runs;
         let mut starts = Vec::new();
-        for at in self.candidates(&start, wish) {
+        for at in self.candidates(graph, &start, wish) {
             let ways: &[Way] = match start.members[at].kind {
                 Kind::Leaf(_) if self.clever && !wish.order.is_empty() => &[Way::Cheapest, Way::Ordered],
                 _ => &[Way::Cheapest],
@@ -195,7 +195,16 @@ impl Planner<'_, '_> {
     }
 
     /// The members that may come next.
-    fn candidates(&self, partial: &Partial<'_>, wish: Wish<'_>) -> Vec<usize> {
+    fn candidates(&self, graph: &Graph, partial: &Partial<'_>, wish: Wish<'_>) -> Vec<usize> {
+        if self.clever && !wish.straight && self.estimates.tries >= TRIES_MAX {
+            return Vec::from_iter(fallback::closest(
+                graph,
+                &partial.members,
+                &partial.conditions,
+                partial.known,
+            ));
+        }
+
         let mut optional = false;
         let ready =
             partial.members.iter().enumerate().filter(|(_, member)| member.needs & !partial.known == 0);
@@ -208,7 +217,7 @@ impl Planner<'_, '_> {
 
     fn complete(&mut self, graph: &Graph, mut partial: Partial<'_>, wish: Wish<'_>) -> Step {
         while !partial.members.is_empty() {
-            let each = self.candidates(&partial, wish).into_iter();
+            let each = self.candidates(graph, &partial, wish).into_iter();
             let next = each.filter_map(|at| {
                 let next = self.extend(graph, &partial, at, Way::Cheapest, wish)?;
                 // A small table without a condition looks cheap, but multiplies the cost of all that follow.
