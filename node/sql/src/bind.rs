@@ -272,7 +272,7 @@ impl<'a, 'e> Binder<'a, 'e> {
         let known = if let From::Local(_) = from { frame.inputs.iter().find(same) } else { None };
         let column = known.map(|input| input.column).unwrap_or_else(|| {
             let (column, literal) = (frame.add(1).start, matches!(from, From::Param(_)));
-            frame.inputs.push(Input { column, from, fixed: Some(value), literal });
+            frame.inputs.push(Input { column, from, fixed: Some(value), literal, origin: Some(column) });
             column
         });
         self.import(Expr::column(column, ty), 0)
@@ -286,12 +286,13 @@ impl<'a, 'e> Binder<'a, 'e> {
             }
             let outer = expr.as_column().and_then(|id| self.frames[level - 1].input(id));
             let (fixed, literal) = outer.map_or((None, false), |input| (input.fixed.clone(), input.literal));
+            let origin = outer.and_then(|input| input.origin);
             let (frame, ty) = (&mut self.frames[level], expr.ty.clone());
             let same = |input: &&Input| matches!(&input.from, From::Outer(other) if other.same(&expr));
             let known = frame.inputs.iter().filter(|_| !literal).find(same).map(|input| input.column);
             let column = known.unwrap_or_else(|| {
                 let column = frame.add(1).start;
-                frame.inputs.push(Input { column, from: From::Outer(expr), fixed, literal });
+                frame.inputs.push(Input { column, from: From::Outer(expr), fixed, literal, origin });
                 column
             });
             expr = Expr::column(column, ty);

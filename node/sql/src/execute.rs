@@ -26,7 +26,7 @@ mod window;
 
 pub(crate) use outside::Memory;
 
-use crate::bind::tree::{Frame, From};
+use crate::bind::tree::{Frame, From, Input};
 use crate::expr::Expr;
 use crate::function::Checks;
 use crate::plan::Annex;
@@ -142,12 +142,12 @@ pub fn fill(
     frame: &Frame,
     row: &mut [Value],
     checks: &Checks,
-    mut given: impl FnMut(&From) -> Value,
+    mut given: impl FnMut(&Input) -> Value,
 ) -> Result<(), Error> {
     for input in &frame.inputs {
         row[input.column] = match &input.from {
             From::Computed(expr) => eval::held(expr.pure(row, checks)?),
-            from => given(from),
+            _ => given(input),
         };
     }
     Ok(())

@@ -9,9 +9,11 @@
 mod alphabet;
 mod charset;
 mod languages;
+mod starts;
 mod weights;
 
 pub use charset::Charset;
+pub use starts::Starts;
 
 use crate::definition::ColumnType;
 use crate::key;

@@ -54,7 +54,7 @@ pub mod zoo;
 pub use add::may_add;
 pub use alter::AlterRules;
 pub use apply::PRIMARY;
-pub use collation::{Charset, Collation};
+pub use collation::{Charset, Collation, Starts};
 pub use counters::Counter;
 pub use definition::{
     Check, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart, Members,

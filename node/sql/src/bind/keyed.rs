@@ -16,6 +16,13 @@ pub struct Keyed {
     first: ColumnId,
 }
 
+/// Returns whether an operator can give an integer that its type has no room for, as `-a` and `ROUND(a, -1)` do. The
+/// hidden column then has another value than the expression.
+fn leaves_its_type(expr: &Expr) -> bool {
+    let rounds = matches!(&expr.op, Op::Call(call) if call.function.name == "ROUND");
+    expr.ty.is_integer() && (rounds || matches!(expr.op, Op::Negate))
+}
+
 impl Binder<'_, '_> {
     /// The expressions with keys of the innermost query's tables.
     pub(super) fn keyed(&mut self) -> Result<Vec<Keyed>, Error> {
@@ -28,7 +35,9 @@ impl Binder<'_, '_> {
                 let rounds = matches!(column.kind, ColumnType::Decimal { .. } | ColumnType::Float);
                 if let (Some(generated), false) = (&column.generated, rounds) {
                     let expr = computed(&info.def, at, &generated.text, Reach::Row)?;
-                    all.push(Keyed { expr, column: first + at, first: *first });
+                    if !expr.any(&mut leaves_its_type) {
+                        all.push(Keyed { expr, column: first + at, first: *first });
+                    }
                 }
             }
         }
@@ -38,6 +47,8 @@ impl Binder<'_, '_> {
     pub(super) fn use_keyed(&mut self, keyed: &[Keyed], condition: &mut Expr) {
         match condition.op {
             _ if keyed.is_empty() => {}
+            // A stored double has lost the sign of its zero.
+            Op::Like(..) if condition.args.iter().any(|arg| arg.ty.is_number()) => {}
             Op::And | Op::Or => condition.args.iter_mut().for_each(|arg| self.use_keyed(keyed, arg)),
             Op::Compare(..) | Op::In(_) | Op::InList(..) | Op::Between(_) | Op::Like(..) | Op::IsNull => {
                 for arg in condition.args.iter_mut().filter(|arg| !arg.args.is_empty()) {

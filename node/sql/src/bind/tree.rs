@@ -22,6 +22,8 @@ pub struct Input {
     pub fixed: Option<Value>,
     /// True for a parameter, which counts as a literal where a type depends on a value.
     pub literal: bool,
+    /// For a parameter or a variable of a stored program, its column in the statement's own frame.
+    pub origin: Option<ColumnId>,
 }
 
 #[derive(Debug, Clone)]

@@ -5,12 +5,13 @@
 
 use crate::execute::held::Keys;
 use crate::execute::{Cx, Operator, Stop};
+use crate::expr::Expr;
 use crate::function::Checks;
 use crate::plan::access::{Access, How, Path};
 use crate::plan::spans::{Span, of_integers, spans};
 use crate::plan::tree;
 use crate::show::information_schema;
-use plait_store::{Isolation, Locking, Scan as Range, Value, Walk, key, row};
+use plait_store::{Datum, Isolation, Locking, Scan as Range, Value, Walk, key, row};
 use std::borrow::Cow;
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -40,6 +41,8 @@ pub struct Scan {
     at: usize,
     /// The number of rows for the next batch.
     batch: usize,
+    /// The error of the row behind the batch. A query that stops before that row never gets it.
+    failed: Option<Stop>,
 }
 
 #[inline]
@@ -96,6 +99,7 @@ impl Scan {
             rows: 0,
             at: 0,
             batch: 0,
+            failed: None,
         }
     }
 
@@ -109,7 +113,7 @@ impl Scan {
             let mut found = Vec::new();
             for path in plan.access.paths().iter().filter(|_| sole.is_none()) {
                 let spans = match first_values(plan, path, cx) {
-                    Some(firsts) => spans(path, info, firsts, &mut |operand| operand.eval(row, cx))?,
+                    Some(firsts) => spans(path, info, firsts, &mut |operand| key_operand(operand, cx, row))?,
                     None => vec![Span::Range(Vec::new(), None)],
                 };
                 found.extend(spans.into_iter().map(|span| (path.index, span)));
@@ -154,7 +158,7 @@ impl Scan {
 
     /// Reads the next batch of a range. Returns whether the range has ended.
     fn read(&mut self, range: &mut Range, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
-        let Scan { plan, seen, values, rows, batch, .. } = self;
+        let Scan { plan, seen, values, rows, batch, failed, .. } = self;
         let locking = cx.locking(plan);
         let (checks, skips, mut taken) = (cx.checks, locking == Locking::Skipping, None);
         checks.begin(*cx.env.budget);
@@ -163,7 +167,6 @@ impl Scan {
         let careful = plan.wanted_rows.is_some()
             && (locking != Locking::None || txn.isolation() == Isolation::Serializable);
         let most = if careful || skips { 1 } else { std::mem::replace(batch, (*batch * 2).min(BATCH_MAX)) };
-        let mut failed = None;
         range.lock_for(locking, plan.wanted_rows.is_none());
         let mut trial = locking.mode().map_or_else(Vec::new, |_| row.to_vec());
         let mut matches = |bytes: &[u8]| {
@@ -179,7 +182,7 @@ impl Scan {
                     taken = skips.then(|| key.to_vec());
                 }
                 Ok(false) => {}
-                Err(stop) => failed = Some(stop),
+                Err(stop) => *failed = Some(stop),
             }
             if *rows == most || failed.is_some() || checks.tired() {
                 ControlFlow::Break(())
@@ -193,7 +196,7 @@ impl Scan {
         {
             *rows = 0;
         }
-        failed.map_or(Ok(walk == Walk::End), Err)
+        Ok(walk == Walk::End)
     }
 }
 
@@ -230,9 +233,9 @@ impl Scan {
         cx: &mut Cx<'_, '_>,
         row: &mut [Value],
     ) -> Result<Option<bool>, Stop> {
-        let Scan { plan, values, rows, batch, .. } = self;
+        let Scan { plan, values, rows, batch, failed, .. } = self;
         let Some(covering) = plan.covering.as_ref().filter(|_| is_plain(plan, cx)) else { return Ok(None) };
-        let (checks, mut failed, mut shared, mut passed) = (cx.checks, None, &[][..], false);
+        let (checks, mut shared, mut passed) = (cx.checks, &[][..], false);
         let mut bytes = Cow::Borrowed(&[][..]);
         checks.begin(*cx.env.budget);
         let (txn, store, budget) = cx.env.reader(&plan.table);
@@ -259,7 +262,7 @@ impl Scan {
                     passed = true;
                 }
                 Ok(false) => {}
-                Err(stop) => failed = Some(stop),
+                Err(stop) => *failed = Some(stop),
             }
             if *rows == *batch || failed.is_some() || checks.tired() {
                 ControlFlow::Break(())
@@ -270,7 +273,20 @@ impl Scan {
         let Some(walk) = walk else { return Ok(None) };
         checks.pay(budget);
         *batch = (*batch * 2).min(BATCH_MAX);
-        failed.map_or(Ok(Some(walk == Walk::End)), Err)
+        Ok(Some(walk == Walk::End))
+    }
+}
+
+/// The value by which a key is searched; `None` if it fails. The condition then fails by itself, but only if a row gets
+/// as far as that operand, just as without the key.
+fn key_operand<'r>(
+    operand: &'r Expr,
+    cx: &mut Cx<'_, '_>,
+    row: &'r [Value],
+) -> Result<Option<Datum<'r>>, Stop> {
+    match operand.eval(row, cx) {
+        Err(Stop::Fail(_)) if !operand.reaches_out() => Ok(None),
+        evaluated => evaluated.map(Some),
     }
 }
 
@@ -313,6 +329,9 @@ impl Operator for Scan {
                 return Ok(true);
             }
             (self.at, self.rows) = (0, 0);
+            if let Some(stop) = self.failed.take() {
+                return Err(stop);
+            }
             if !self.reads.is_empty() && *cx.env.budget == 0 {
                 return Err(Stop::Pause);
             }
@@ -344,6 +363,7 @@ impl Operator for Scan {
 
     fn rewind(&mut self) {
         (self.begun, self.at, self.rows) = (false, 0, 0);
+        self.failed = None;
     }
 }
 

@@ -7,7 +7,7 @@ use crate::expr::{ColumnId, Expr, Op};
 use crate::function::operators::Comparison;
 use crate::plan::graph::Mask;
 use crate::plan::spans::SPANS_MAX;
-use plait_store::{Collation, IndexPart, TableInfo};
+use plait_store::{Collation, IndexPart, Starts, TableInfo};
 use std::sync::Arc;
 
 /// An AND of several ORs is multiplied out up to this number of alternatives. Further ORs narrow nothing.
@@ -137,8 +137,10 @@ impl Path {
 
     /// Adds those of the restrictions that the key can express. `first` is the table's first column.
     pub fn narrowed(mut self, info: &TableInfo, first: ColumnId, own: &[&Arc<Restriction>]) -> Path {
+        let mut has_spellings = false;
         for part in self.restricted(info) {
-            if self.is_unique(info) {
+            let starts = starts(info, part);
+            if self.is_unique(info) || starts == Starts::Unknown {
                 break;
             }
             let on = || own.iter().copied().filter(|it| it.column == first + part.column);
@@ -146,7 +148,7 @@ impl Path {
                 on().filter(|it| matches!(it.how, How::Among { .. })).min_by_key(|it| it.operands.len());
             // Several lists multiply the number of seeks. A list of primary keys is better read through that key.
             let most = match self.seeks() {
-                _ if self.width() >= self.declared(info).len() => 1,
+                _ if has_spellings || self.width() >= self.declared(info).len() => 1,
                 1 => usize::MAX,
                 seeks => (SPANS_MAX / seeks).max(1),
             };
@@ -160,9 +162,16 @@ impl Path {
                     break;
                 }
             }
+            has_spellings |= starts == Starts::Listed;
         }
         self
     }
+}
+
+/// Tells whether equal values have equal entries in a part of a key.
+#[inline]
+pub fn starts(info: &TableInfo, part: &IndexPart) -> Starts {
+    if part.prefix == 0 { Starts::Equal } else { info.def.columns[part.column].order().starts() }
 }
 
 impl Access {

@@ -207,7 +207,8 @@ impl Planner<'_, '_> {
                     None if index.is_some() => rows * estimate::INDEX_ROW,
                     _ => rows,
                 };
-            let one_row = path.is_unique(info) && seeks <= 1.0;
+            let is_sharp = path.equal.iter().all(|it| it.is_sharp(info, first));
+            let one_row = path.is_unique(info) && seeks <= 1.0 && is_sharp;
             let last_resort = sought.hints.forced && path.is_whole();
             let conditions = path.equal.len() + path.bounds.len() + path.any.len();
             let access = Access::Key { path, backwards: backwards == Some(true) && !one_row };

@@ -11,6 +11,7 @@ use crate::plan::graph::Condition;
 use crate::plan::spans::{Span, spans};
 use plait_store::row;
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::sync::Arc;
 
 /// Finding the start of a span.
@@ -150,9 +151,12 @@ impl Planner<'_, '_> {
         let (all, checks, store) = (self.rows_of(table), self.env.checks(false), self.env.store_of(table));
         // Beyond an eighth of the table, a sample is exact enough.
         let most = (all / 8.0).clamp(256.0, COUNTED_MAX);
-        let evaluate = &mut |operand| Expr::pure(operand, &self.sample, &checks);
-        let spans = spans(path, &table.info, firsts.unwrap_or_default(), evaluate).unwrap_or_default();
-        let tried: Vec<_> = spans.iter().step_by(spans.len().div_ceil(SPANS_COUNTED).max(1)).collect();
+        let evaluate = &mut |operand| Ok::<_, Infallible>(Expr::pure(operand, &self.sample, &checks).ok());
+        let Ok(spans) = spans(path, &table.info, firsts.unwrap_or_default(), evaluate);
+        let seeks = if path.any.is_empty() && !path.skips { path.seeks() } else { spans.len().max(1) };
+        // One text can have many spans, of which few have rows. So none of them may stand for the others.
+        let step = spans.len().min(seeks).div_ceil(SPANS_COUNTED).max(1);
+        let tried: Vec<_> = spans.iter().step_by(step).collect();
         let (mut rows, mut more) = (0.0, false);
         for span in &tried {
             let count = match span {
@@ -174,7 +178,6 @@ impl Planner<'_, '_> {
             rows = rows.max(all * sample.iter().filter(inside).count() as f64 / sample.len().max(1) as f64);
         }
         // The next values of the parameters may find more, so even none counts as one.
-        let seeks = if path.any.is_empty() && !path.skips { path.seeks() } else { spans.len().max(1) };
         let found = (rows.clamp(1.0, all), seeks as f64);
         self.estimates.counted.insert(name, found);
         self.estimates.kept.extend(path.restrictions().cloned());

@@ -49,6 +49,13 @@ fn factors(condition: &Expr) -> Vec<&Expr> {
     }
 }
 
+/// Returns whether a condition neither fails nor warns: it compares plain values, and no text with a number.
+fn is_quiet(condition: &Expr) -> bool {
+    let is_alike = |arg: &Expr| arg.ty.is_number() == condition.args[0].ty.is_number();
+    matches!(condition.op, Op::Compare(..) | Op::In(_) | Op::Between(_) | Op::Like(..) | Op::IsNull)
+        && condition.args.iter().all(|arg| arg.args.is_empty() && is_alike(arg))
+}
+
 /// Joins conditions by AND or OR. An AND of none is true.
 fn joined(op: Op, mut parts: Vec<Expr>) -> Expr {
     match parts.len() {
@@ -76,8 +83,10 @@ impl Planner<'_, '_> {
             }
             condition.conjuncts(&mut joins.conditions);
         }
-        joins.conditions.iter_mut().for_each(|condition| self.factor_out(condition, &mut more));
-        joins.conditions.append(&mut more);
+        for mut condition in std::mem::take(&mut joins.conditions) {
+            self.factor_out(&mut condition, &mut joins.conditions);
+            joins.conditions.push(condition);
+        }
         drop_outer_joins(joins);
         let relations: Vec<_> = joins.relations().iter().map(|it| it.columns.clone()).collect();
         if relations.len() > 1 {
@@ -110,14 +119,21 @@ impl Planner<'_, '_> {
     }
 
     /// Moves the conditions that all alternatives of an OR have into `common`. There they can join tables and use keys.
+    /// They are evaluated before the OR, so one that can fail or warn moves only if nothing guards it.
     fn factor_out(&mut self, or: &mut Expr, common: &mut Vec<Expr>) {
         if !matches!(or.op, Op::Or) {
             return;
         }
         let everywhere =
-            |it: &&Expr| or.args[1..].iter().all(|arg| factors(arg).iter().any(|other| other.same(it)));
-        let first = factors(&or.args[0]).into_iter().take(FACTORS_MAX);
-        let found: Vec<Expr> = first.filter(everywhere).cloned().collect();
+            |it: &Expr| or.args[1..].iter().all(|arg| factors(arg).iter().any(|other| other.same(it)));
+        let (mut found, mut is_guarded) = (Vec::new(), false);
+        for factor in factors(&or.args[0]).into_iter().take(FACTORS_MAX) {
+            if everywhere(factor) && (!is_guarded || is_quiet(factor)) {
+                found.push(factor.clone());
+            } else {
+                is_guarded = true;
+            }
+        }
         if found.is_empty() || self.varies(or) {
             return;
         }
@@ -141,11 +157,9 @@ impl Planner<'_, '_> {
             let is_own = |expr: &Expr| expr.as_column().is_some_and(|id| columns.contains(&id));
             // The copy must give no warning that the original gives too.
             let quiet = |it: &&Expr| {
-                let alike = |arg: &Expr| arg.ty.is_number() == it.args[0].ty.is_number();
-                let fixed = |arg: &Expr| arg.args.is_empty() && self.frame.is_constant(arg);
-                matches!(it.op, Op::Compare(..) | Op::In(_) | Op::Between(_) | Op::Like(..) | Op::IsNull)
+                is_quiet(it)
                     && is_own(&it.args[0])
-                    && it.args[1..].iter().all(|arg| alike(arg) && fixed(arg))
+                    && it.args[1..].iter().all(|arg| self.frame.is_constant(arg))
             };
             let of = |arg| Some(factors(arg).into_iter().filter(quiet).cloned().collect::<Vec<_>>());
             let each =
@@ -180,7 +194,13 @@ impl Planner<'_, '_> {
                 self.sample.resize(column, Value::Null);
                 self.sample.push(value.clone());
                 let from = From::Computed(std::mem::replace(arg, Expr::column(column, arg.ty.clone())));
-                self.frame.inputs.push(Input { column, from, fixed: Some(value), literal: false });
+                self.frame.inputs.push(Input {
+                    column,
+                    from,
+                    fixed: Some(value),
+                    literal: false,
+                    origin: None,
+                });
             }
         }
     }

@@ -5,12 +5,16 @@
 
 use crate::expr::Expr;
 use crate::function::like;
-use crate::plan::access::{How, Path};
+use crate::plan::access::{How, Path, starts};
 use plait_store::index::prefixed;
-use plait_store::{Column, ColumnType, Datum, Decimal, Moment, Real, TableInfo, Value, is_moment, key};
+use plait_store::{
+    Column, ColumnType, Datum, Decimal, Moment, Real, Starts, TableInfo, Value, is_moment, key,
+};
 
 /// The values of several columns are combined into this many spans at most.
 pub const SPANS_MAX: usize = 10_000;
+/// The keys for all spellings of a path's texts may take this many bytes. Further texts narrow nothing.
+const SPELLINGS_BYTES_MAX: usize = 8 << 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Span {
@@ -101,8 +105,8 @@ fn meant(column: &Column, datum: &Datum) -> Meant {
     }
 }
 
-/// Evaluates an operand.
-pub type Evaluate<'a, 'r, E> = &'a mut dyn FnMut(&'r Expr) -> Result<Datum<'r>, E>;
+/// Evaluates an operand. `None` means that it has no value, and narrows nothing.
+pub type Evaluate<'a, 'r, E> = &'a mut dyn FnMut(&'r Expr) -> Result<Option<Datum<'r>>, E>;
 
 /// The key and the only span of a path that compares integer columns with integers in the row, as most joins do. `None` for
 /// any other path.
@@ -131,11 +135,24 @@ pub fn spans<'r, E>(
     firsts: Vec<Vec<u8>>,
     evaluate: Evaluate<'_, 'r, E>,
 ) -> Result<Vec<Span>, E> {
+    spans_within(path, info, firsts, evaluate, &mut { SPELLINGS_BYTES_MAX })
+}
+
+/// `room` has the bytes that are left for the spellings of texts.
+fn spans_within<'r, E>(
+    path: &'r Path,
+    info: &TableInfo,
+    firsts: Vec<Vec<u8>>,
+    evaluate: Evaluate<'_, 'r, E>,
+    room: &mut usize,
+) -> Result<Vec<Span>, E> {
     let mut all: Option<Vec<Ends>> = None;
     for paths in &path.any {
         let mut each = Vec::with_capacity(paths.len());
         for path in paths.iter() {
-            each.extend(spans(path, info, Vec::new(), evaluate)?.into_iter().map(Span::into_ends));
+            each.extend(
+                spans_within(path, info, Vec::new(), evaluate, room)?.into_iter().map(Span::into_ends),
+            );
         }
         let each = united(each);
         all = Some(if let Some(all) = all { common(&all, &each) } else { each });
@@ -157,16 +174,23 @@ pub fn spans<'r, E>(
         };
         let (mut values, mut sole) = (Vec::new(), false);
         for operand in &restriction.operands {
-            let datum = evaluate(operand)?;
+            let Some(datum) = evaluate(operand)? else { return Ok(all_behind(prefixes)) };
             let value = match (&datum, restriction.how) {
                 (Datum::Null, How::Among { null: true }) => Value::Null,
                 (Datum::Null, _) => continue,
                 _ => match meant(column, &datum) {
+                    Meant::Exactly(Value::Text(text)) if starts(info, part) == Starts::Listed => {
+                        for start in column.order().start_keys(&text, part.prefix) {
+                            let bytes = prefixes.len() * (size_of::<Span>() + 2 * start.len());
+                            let Some(left) = room.checked_sub(bytes) else { return Ok(all_behind(prefixes)) };
+                            *room = left;
+                            values.push(start);
+                        }
+                        continue;
+                    }
                     Meant::Exactly(value) => value,
                     Meant::After(_) => continue,
-                    Meant::Unclear => {
-                        return Ok(prefixes.into_iter().filter_map(|it| range(it, &[], None)).collect());
-                    }
+                    Meant::Unclear => return Ok(all_behind(prefixes)),
                 },
             };
             if restriction.operands.len() == 1 {
@@ -195,6 +219,11 @@ pub fn spans<'r, E>(
     }
     let Some((from, to)) = bounds(path, info, evaluate)? else { return Ok(Vec::new()) };
     Ok(prefixes.into_iter().filter_map(|prefix| range(prefix, &from, to.as_deref())).collect())
+}
+
+/// The spans of all keys that begin with one of these prefixes.
+fn all_behind(prefixes: Vec<Vec<u8>>) -> Vec<Span> {
+    prefixes.into_iter().filter_map(|prefix| range(prefix, &[], None)).collect()
 }
 
 /// The first key of a span and the key behind it, or what follows a prefix in them.
@@ -237,28 +266,34 @@ fn bounds<'r, E>(path: &'r Path, info: &TableInfo, evaluate: Evaluate<'_, 'r, E>
             from = from.max(key::past(&key::encode(&[Value::Null])));
             continue;
         }
-        let datum = evaluate(&restriction.operands[0])?;
+        let Some(datum) = evaluate(&restriction.operands[0])? else { continue };
         if datum.is_null() {
             return Ok(None);
         }
         let encoded = |value: Value, past: bool| {
             let mut key = Vec::with_capacity(10);
-            key::push_as(&mut key, &prefixed(value, part.prefix), column.order());
+            key::push_as(&mut key, &value, column.order());
             if past {
                 key::push_past(&mut key);
             }
             key
         };
-        // A key that has only the start of a text cannot leave out the bound itself.
         let cut = part.prefix > 0;
         let (low, high) = match (restriction.how, meant(column, &datum)) {
             (How::Like(escape), _) => like_ends(column, &datum, escape, part.prefix).unzip(),
             (_, Meant::Unclear) => continue,
-            // In a collation where one letter can stand for two, the start of a text says little about its place.
-            _ if cut && !column.order().is_bytewise() => continue,
-            (How::Above { equal }, Meant::Exactly(value)) => (Some(encoded(value, !equal && !cut)), None),
+            // A key that has only the start of a value cannot leave out the lower bound itself.
+            (How::Above { .. }, Meant::Exactly(value)) if cut => {
+                let least = match value {
+                    Value::Text(text) => Value::Text(column.order().least_start(&text, part.prefix)),
+                    bytes => prefixed(bytes, part.prefix),
+                };
+                (Some(encoded(least, false)), None)
+            }
+            _ if cut && !column.order().sorts_starts_first() => continue,
+            (How::Above { equal }, Meant::Exactly(value)) => (Some(encoded(value, !equal)), None),
             (How::Above { .. }, Meant::After(value)) => (Some(encoded(value, true)), None),
-            (How::Below { equal }, Meant::Exactly(value)) => (None, Some(encoded(value, equal || cut))),
+            (How::Below { equal }, Meant::Exactly(value)) => (None, Some(encoded(value, equal))),
             (How::Below { .. }, Meant::After(value)) => (None, Some(encoded(value, true))),
             (How::Among { .. } | How::Words(_) | How::Present, _) => unreachable!("these are no bounds"),
         };

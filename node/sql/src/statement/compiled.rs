@@ -2,20 +2,23 @@
 //!
 //! Invariant: a plan is used again only if binding the statement anew would give the same meaning: the same tables and
 //! definitions, the same types of parameters, the same settings, and a session that has its privileges. It is also made
-//! anew when a table has doubled or halved.
+//! anew when a table has doubled or halved. Values for which one of its constants fails or warns get a plan of their own.
 
 use crate::bind::cluster::Asks;
-use crate::bind::tree::From;
+use crate::bind::tree::{From, Input};
 use crate::bind::write::Effect;
 use crate::bind::{Binder, Needs, Reach, param_kind};
+use crate::execute::eval::held;
+use crate::execute::fill;
 use crate::expr::Expr;
+use crate::function::Checks;
 use crate::parse::syntax::{Receiver, Syntax};
 use crate::plan::{self, Annex, Query};
 use crate::program::Visible;
 use crate::session::env::Env;
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
-use plait_store::{Collation, ColumnType, Datum, Error, Zone};
+use plait_store::{Collation, ColumnType, Datum, Error, Value, Zone};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A table may grow or shrink by this many rows, beyond a factor of two, before its plans are made anew.
@@ -44,6 +47,8 @@ pub struct Compiled {
     params: Vec<(usize, Option<ColumnType>)>,
     /// The number of rows that each table of `needs` had.
     rows: Vec<u64>,
+    /// True if the plan computes constants before it reads a row ([`From::Computed`]).
+    has_constants: bool,
 }
 
 /// The settings of a session that binding and planning read.
@@ -95,6 +100,34 @@ impl Compiled {
                 && now.max(*rows) <= 2 * now.min(*rows) + SLACK_ROWS
         })
     }
+
+    /// The statement's row with its parameters, its variables and the constants that follow from them.
+    pub fn first_row(&self, vars: &Vars, checks: &Checks) -> Result<Vec<Value>, Error> {
+        let mut row = vec![Value::Null; self.query.frame.width];
+        fill(&self.query.frame, &mut row, checks, |input| match input.from {
+            From::Param(at) => held(vars.params[at].clone()),
+            From::Local(at) => vars.locals.values[at].clone(),
+            From::Outer(_) | From::Computed(_) => unreachable!("nothing is around a statement"),
+        })?;
+        Ok(row)
+    }
+
+    /// Returns whether the session's values give all constants without an error or a warning. Those may be raised only
+    /// when a row is compared with the constant, so it must then stay in its condition.
+    fn has_quiet_constants(&self, env: &Env<'_>) -> bool {
+        if !self.has_constants {
+            return true;
+        }
+
+        let checks = env.checks(false);
+        let Ok(row) = self.first_row(env.vars, &checks) else { return false };
+        let given = |input: &Input| input.origin.map_or(Value::Null, |id| row[id].clone());
+        let fills = self.annex.subqueries.iter().all(|subquery| {
+            let frame = &subquery.query.frame;
+            fill(frame, &mut vec![Value::Null; frame.width], &checks, given).is_ok()
+        });
+        fills && checks.warnings.take().is_empty()
+    }
 }
 
 impl Parsed {
@@ -126,7 +159,11 @@ impl Parsed {
         let last = || self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let known = last().clone();
         if let Some(known) = known.filter(|known| self.at_home(env, |env| known.serves(env))) {
-            return Ok(known);
+            if known.has_quiet_constants(env) {
+                return Ok(known);
+            }
+            // The shared plan stays, because it is the better one for other values.
+            return Ok(Arc::new(self.compile(env, Reach::Tables, Asks::Refused).0?));
         }
         let compiled = Arc::new(self.compile(env, Reach::Tables, Asks::Refused).0?);
         // A plan for a temporary table is of no use to other sessions.
@@ -177,14 +214,18 @@ impl Parsed {
             {
                 block.limit = env.vars.select_limit().map(|limit| Expr::constant(Datum::unsigned(limit)));
             }
-            let param = |input: &crate::bind::tree::Input| match input.from {
+            let param = |input: &Input| match input.from {
                 From::Param(at) => Some((at, param_kind(&env.vars.params[at]))),
                 _ => None,
             };
             let params = frame.inputs.iter().filter_map(param).collect();
             let rows = needs.tables.iter().map(|(_, table)| env.rows_about(table)).collect();
             let (query, annex) = plan::statement(env, frame, block, &effect, annex)?;
-            Ok(Compiled { effect, query, annex, needs, settings: Settings::of(env.vars), params, rows })
+            let computes =
+                |query: &Query| query.frame.inputs.iter().any(|it| matches!(it.from, From::Computed(_)));
+            let has_constants = computes(&query) || annex.subqueries.iter().any(|it| computes(&it.query));
+            let settings = Settings::of(env.vars);
+            Ok(Compiled { effect, query, annex, needs, settings, params, rows, has_constants })
         });
         (compiled, asks)
     }

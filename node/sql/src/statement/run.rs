@@ -1,11 +1,9 @@
 //! One run of a compiled statement: its row, its operators, and what it leaves in the session when it ends.
 
 use crate::bind::refuse;
-use crate::bind::tree::From;
 use crate::bind::write::Effect;
-use crate::execute::eval::held;
 use crate::execute::locking::Locks;
-use crate::execute::{Cx, Memory, Stop, fill, open};
+use crate::execute::{Cx, Memory, Stop, open};
 use crate::function::Checks;
 use crate::parse::syntax::{Rows, What};
 use crate::plan::explain::explain;
@@ -90,12 +88,7 @@ impl Run {
         let mut checks = env.checks(!targets.is_empty() && !ignore && env.vars.mode().strict());
         checks.mode.strict &= !ignore;
         checks.seed = env.new_seed();
-        let mut row = vec![Value::Null; compiled.query.frame.width];
-        fill(&compiled.query.frame, &mut row, &checks, |from| match from {
-            From::Param(at) => held(env.vars.params[*at].clone()),
-            From::Local(at) => env.vars.locals.values[*at].clone(),
-            From::Outer(_) | From::Computed(_) => unreachable!("nothing is around a statement"),
-        })?;
+        let row = compiled.first_row(env.vars, &checks)?;
         Ok(Run { parsed, compiled, row, checks, memory, part_bytes, state: None })
     }
 

@@ -32,10 +32,19 @@ impl Alphabet {
         let mut rest = text.chars().peekable();
         while let Some(first) = rest.next() {
             let second = rest.next_if(|second| self.0.contains_key(&(first, Some(*second))));
-            key.extend_from_slice(
-                self.0.get(&(first, second)).map_or_else(|| UCA_400.of(first), Vec::as_slice),
-            );
+            key.extend_from_slice(self.weight(first, second));
         }
+    }
+
+    fn weight(&self, first: char, second: Option<char>) -> &[u8] {
+        self.0.get(&(first, second)).map_or_else(|| UCA_400.of(first), Vec::as_slice)
+    }
+
+    /// For each letter of two characters with which these weights can begin, the weight of its first character alone.
+    pub fn halves<'a>(&'a self, weights: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+        let pairs =
+            self.0.iter().filter(|((_, second), weight)| second.is_some() && weights.starts_with(weight));
+        pairs.map(|((first, _), _)| self.weight(*first, None))
     }
 }
 

@@ -41,6 +41,11 @@ impl Language {
         })
     }
 
+    /// The special letters of an older collation; `None` if it follows Unicode's rules.
+    pub fn alphabet(&self) -> Option<&Alphabet> {
+        if let Rules::Older(alphabet) = self.rules() { Some(alphabet) } else { None }
+    }
+
     /// Unicode has no rules for classical Latin, in which J is a form of I, and V a form of U.
     fn spelled<'t>(&self, text: &'t str) -> Cow<'t, str> {
         const FORMS: [(char, &str); 4] =

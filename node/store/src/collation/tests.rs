@@ -53,6 +53,14 @@ fn no_weight_of_a_language_changes() {
 }
 
 #[test]
+fn no_weight_is_longer_than_a_search_for_starts_assumes() {
+    for weights in [&weights::UCA, &weights::UCA_520, &weights::UCA_400] {
+        let longest = ('\0'..'\u{20000}').map(|c| weights.of(c).len()).max();
+        assert!(longest <= Some(starts::WEIGHT_BYTES_MAX), "{longest:?}");
+    }
+}
+
+#[test]
 fn texts_compare_as_in_mysql() {
     use Ordering::{Equal, Greater, Less};
     let names = [
@@ -110,6 +118,28 @@ proptest! {
             if let Some((from, to)) = collation.prefix_range(&a) {
                 let longer = key_of(collation, &format!("{a}{b}"));
                 prop_assert!(from <= longer && longer < to, "{:?}", collation);
+            }
+        }
+    }
+
+    #[test]
+    fn the_start_of_a_text_is_found_by_the_whole_text(
+        a in "[aAchlsßäæeé \\x00\\t\u{ad}\u{301}\u{fdfa}가]{0,5}",
+        b in "[aAchlsßäæeé \\x00\\t\u{ad}\u{301}\u{fdfa}가]{0,5}",
+        chars in 1..4_u32,
+        at in 0..Collation::ALL.len(),
+    ) {
+        let start: String = a.chars().take(chars as usize).collect();
+        for collation in [Collation::ALL[at], Collation::ALL[at % FIRST]] {
+            let entry = key_of(collation, &start);
+            if collation.starts() == Starts::Listed {
+                prop_assert!(collation.start_keys(&a, chars).any(|key| key == entry), "{:?}", collation);
+            }
+            if collation.compare(&a, &b).is_ge() {
+                prop_assert!(key_of(collation, &collation.least_start(&b, chars)) <= entry, "{:?}", collation);
+            }
+            if collation.sorts_starts_first() {
+                prop_assert!(entry <= key_of(collation, &a), "{:?}", collation);
             }
         }
     }

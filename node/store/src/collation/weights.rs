@@ -16,15 +16,15 @@ use std::sync::{LazyLock, OnceLock};
 
 pub static GENERAL: Weights = Weights::new(|c, out| push_char(general(c), out), true);
 pub static SWEDISH: Weights = Weights::new(|c, out| push_char(swedish(c), out), true);
-pub static UCA: Weights = Weights::new(uca, false);
-pub static UCA_520: Weights = Weights::new(uca_520, false);
-pub static UCA_400: Weights = Weights::new(uca_400, false);
+pub static UCA: Weights = Weights::new(uca, false).uneven();
+pub static UCA_520: Weights = Weights::new(uca_520, false).uneven();
+pub static UCA_400: Weights = Weights::new(uca_400, false).uneven();
 
 pub static GENERAL_500: Weights =
     Weights::new(|c, out| push_char(if c == 'ß' { c } else { general(c) }, out), true);
 pub static LOWER: Weights = Weights::new(|c, out| push_char(c.to_lowercase().next().unwrap_or(c), out), true);
 pub static GERMAN1: Weights = Weights::new(|c, out| push_char(german1(c), out), true);
-pub static GERMAN2: Weights = Weights::new(german2, true);
+pub static GERMAN2: Weights = Weights::new(german2, true).uneven();
 pub static DANISH: Weights = Weights::new(|c, out| push_char(danish(c), out), true);
 pub static SPANISH: Weights = Weights::new(spanish, false);
 pub static WESTERN_CI: Weights = Weights::new(|c, out| western(c, false, out), false);
@@ -37,6 +37,8 @@ pub struct Weights {
     weigh: fn(char, &mut Vec<u8>),
     /// True if each weight is a character in UTF-8, so that a key can be shown as text.
     text: bool,
+    /// True if no character weighs as nothing, or as several others.
+    even: bool,
     ascii: OnceLock<[u32; 256]>,
     pages: OnceLock<Box<[OnceLock<Box<Page>>]>>,
 }
@@ -49,7 +51,16 @@ struct Page {
 
 impl Weights {
     const fn new(weigh: fn(char, &mut Vec<u8>), text: bool) -> Weights {
-        Weights { weigh, text, ascii: OnceLock::new(), pages: OnceLock::new() }
+        Weights { weigh, text, even: true, ascii: OnceLock::new(), pages: OnceLock::new() }
+    }
+
+    const fn uneven(mut self) -> Weights {
+        self.even = false;
+        self
+    }
+
+    pub fn are_even(&self) -> bool {
+        self.even
     }
 
     pub fn are_text(&self) -> bool {
