@@ -1,8 +1,12 @@
 //! Random queries must have the same answer with the planner on and off.
 //!
 //! With the planner off, tables are scanned whole in their written order, and each subquery runs by itself.
+//! `PLAIT_PLANNER_SEEDS=100..2000` runs these seeds instead of the first few.
 
+mod joins;
 mod rules;
+mod twins;
+mod values;
 
 use super::{Node, cell, rows};
 use plait_store::StepResult;
@@ -133,6 +137,14 @@ impl Draw {
     }
 }
 
+/// The seeds of a property: the first `count`, unless the environment names others.
+fn seeds(count: u64) -> std::ops::Range<u64> {
+    #[allow(clippy::disallowed_methods)] // It only decides which seeds run.
+    let Ok(range) = std::env::var("PLAIT_PLANNER_SEEDS") else { return 0..count };
+    let (from, to) = range.split_once("..").expect("seeds are given as FROM..TO");
+    from.parse().expect("a seed is a number")..to.parse().expect("a seed is a number")
+}
+
 fn answer(node: &mut Node, query: &str, planner: &str) -> Vec<String> {
     rows(node, &format!("SET optimizer_switch = 'planner={planner}'"));
     let StepResult::Rows(found) = rows(node, query).remove(0) else { panic!("{query} has no rows") };
@@ -142,7 +154,7 @@ fn answer(node: &mut Node, query: &str, planner: &str) -> Vec<String> {
 #[test]
 fn the_planner_changes_no_answer() {
     let mut with_rows = 0;
-    for seed in 0..12 {
+    for seed in seeds(12) {
         let (mut draw, mut node) =
             (Draw { state: seed, aliases: 0 }, Node::new([1000, 1, 7][seed as usize % 3]));
         let keys = [

@@ -2,7 +2,7 @@
 //!
 //! They run on a quiet table, behind the transaction's own writes, in an old snapshot, and with locks.
 
-use super::{Draw, answer};
+use super::{Draw, answer, seeds};
 use crate::tests::scripts::{Node, rows};
 use std::collections::BTreeMap;
 
@@ -236,12 +236,10 @@ impl Draw {
 #[test]
 fn no_rule_changes_an_answer() {
     let mut reached: BTreeMap<&str, usize> = BTreeMap::new();
-    for seed in 0..20 {
+    for seed in seeds(20).map(|seed| seed as usize) {
         let (mut draw, mut node) =
             (Draw { state: seed as u64, aliases: 0 }, Node::new([1000, 1, 7][seed % 3]));
-        // A key on the first character takes `ß` and `ss` for different values, also where they are equal.
-        let expands = if KEYS[seed % KEYS.len()].contains("s(1)") { 0 } else { seed % 3 };
-        let collation = ["utf8mb4_general_ci", "utf8mb4_unicode_ci", "utf8mb4_0900_ai_ci"][expands];
+        let collation = ["utf8mb4_general_ci", "utf8mb4_unicode_ci", "utf8mb4_0900_ai_ci"][seed % 3];
         let texts = format!(
             "s VARCHAR(4) COLLATE {collation}, c CHAR(4) COLLATE utf8mb4_bin, x VARCHAR(4) COLLATE utf8mb4_bin"
         );
