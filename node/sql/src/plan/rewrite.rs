@@ -182,7 +182,9 @@ impl Planner<'_, '_> {
         if !matches!(condition.op, Op::Compare(..) | Op::Between(_) | Op::In(_) | Op::Like(..)) {
             return;
         }
-        for arg in &mut condition.args {
+        // A double in a column has lost the sign of its zero, which LIKE would see.
+        let is_like = matches!(condition.op, Op::Like(..));
+        for arg in condition.args.iter_mut().filter(|arg| !(is_like && arg.ty.is_number())) {
             if arg.args.is_empty() && !matches!(arg.op, Op::Call(_)) || !self.frame.is_constant(arg) {
                 continue;
             }

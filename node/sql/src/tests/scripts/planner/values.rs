@@ -144,7 +144,7 @@ pub struct Column {
 fn expressions(declared: &str, kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::Number => {
-            &["# + 1", "# * 0.5", "# / 3", "# DIV 2", "-#", "ABS(#)", "# + 1e0", "COALESCE(#, 2)"]
+            &["# + 1", "# * 0.5", "# / 3", "# DIV 2", "# - 1", "# % 7", "# + 1e0", "COALESCE(#, 2)"]
         }
         Kind::Moment if declared.starts_with("DATE") => &["YEAR(#)", "DATE(#)", "TIME(#)", "# + 0"],
         Kind::Moment => &["# IS NULL"],
