@@ -7,6 +7,7 @@ mod calibrate;
 mod cost;
 mod failover;
 mod files;
+mod floor;
 mod peer;
 mod queries;
 mod sql;
@@ -40,6 +41,8 @@ struct Cli {
 enum Verb {
     #[command(flatten)]
     OfSql(BenchVerb),
+    /// One client's commits, in turns with the least that a commit can cost on this machine
+    Floor(floor::Args),
     /// Queries of many shapes, on this cluster and on MariaDB Galera in turns
     Queries(queries::Args),
     /// redis-benchmark on this cluster and on Redis with two replicas, in the same run
@@ -63,6 +66,7 @@ async fn run(ctx: &Ctx, verb: &Verb) -> Res<ExitCode> {
     match verb {
         Verb::OfSql(BenchVerb::Failover { rounds }) => failover::run(ctx, *rounds).await,
         Verb::OfSql(BenchVerb::Txn { span, clients }) => txn::run(ctx, *span, *clients).await,
+        Verb::Floor(args) => floor::run(ctx, args).await,
         Verb::Queries(args) => queries::run(ctx, args).await,
         Verb::Files(args) => files::run(ctx, args).await,
         Verb::Cache(args) => cache::run(ctx, args).await,
@@ -111,6 +115,7 @@ mod tests {
         for line in [
             "plait-bench failover --rounds 3",
             "plait-bench txn --for 5s --clients 32 --name demo",
+            "plait-bench floor --for 15s --rounds 3",
             "plait-bench queries --sets shop --products 50000",
             "plait-bench sql --quick --workloads oltp_insert,hot_row --threads 8,32 --auto_inc=off",
         ] {

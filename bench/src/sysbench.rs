@@ -61,12 +61,9 @@ impl Sysbench {
     pub async fn new(place: &Place, auto_inc: bool) -> Res<Sysbench> {
         let there = Command::new("sysbench").arg("--version").stdout(Stdio::null()).status().await;
         if !there.is_ok_and(|status| status.success()) {
-            return Err(Fail::unfit(
-                "`plait-bench sql` needs sysbench",
-                "it is not installed, or can't be run",
-            )
-            .next(plait_client::distribution::advice("sysbench"))
-            .next("measure without it: plait-bench txn"));
+            return Err(Fail::unfit("this benchmark needs sysbench", "it is not installed, or can't be run")
+                .next(plait_client::distribution::advice("sysbench"))
+                .next("measure without it: plait-bench txn"));
         }
         home::make_dir(&place.run())?;
         let hot_row = place.run().join("hot_row.lua");

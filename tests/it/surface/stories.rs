@@ -81,6 +81,7 @@ pub const BENCH: Story = Story {
     name: "bench",
     label: "bench ",
     commands: "up, bench failover --rounds 1, bench files --files 10 --mib 1 --rounds 1, \
+        bench floor --for 1s --rounds 1, \
         bench cache --tests set --bytes 3 --pipelines 1 --for 100ms --rounds 1 --peer-base PEER, \
         bench sql --workloads oltp_point_select --threads 1 --over one --for 1s --peer-base PEER, \
         bench queries --sets shop --products 1000 --rounds 1 --peer-base PEER",
