@@ -126,6 +126,9 @@ impl Consensus {
         /// the hash chain of the room's state at `index`. `concerned` is true if the entry has an operation for this
         /// room, or no operations at all.
         fn applied(&mut self, now: Now, room: Room, index: Index, chain: u64, concerned: bool);
+        /// Reports that an answer waits until `index` is stable in this room. Without this call, a busy node may learn
+        /// that only at the other nodes' next ticks.
+        fn await_stable(&mut self, room: Room, index: Index);
         /// Removes a proposal whose outcome is known. Returns true if this node was still waiting for the outcome.
         fn settle(&mut self, id: ProposalId) -> bool;
         /// Leader: appends an operation produced by a room itself. Such operations keep their order, are never

@@ -110,6 +110,9 @@ impl Replica {
     /// Answers the probes that have an outcome.
     pub(crate) fn end_probes(&mut self, now: Now) {
         for probe in std::mem::take(&mut self.probes) {
+            if let Some(goal) = probe.goal.filter(|goal| *goal <= self.consensus.applied_in(probe.room)) {
+                self.consensus.await_stable(probe.room, goal);
+            }
             match self.outcome_of(now, &probe) {
                 Some(outcome) => self.tell(probe.ticket, Reply::Probe(outcome)),
                 None => self.probes.push(probe),

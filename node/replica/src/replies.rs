@@ -70,7 +70,7 @@ impl Replica {
         }
     }
 
-    /// Sends the replies whose position has become stable.
+    /// Sends the replies whose position has become stable, and tells consensus what the others wait for.
     pub(crate) fn release(&mut self) {
         if self.replies.0.is_empty() {
             return;
@@ -85,6 +85,12 @@ impl Replica {
                 let key = *key;
                 let waiting = self.replies.0.remove(&key).expect("it was found a moment ago");
                 self.reply(waiting.held);
+            }
+
+            let last = (room, Seqno(u64::MAX), Ticket(u64::MAX));
+            if let Some(((_, newest, _), _)) = self.replies.0.range(first..=last).next_back() {
+                let index = self.rooms.queue(room).history().index_of(*newest);
+                self.consensus.await_stable(room, index.unwrap_or(self.consensus.commit()));
             }
         }
     }

@@ -59,6 +59,10 @@ pub(super) fn allow_deferral(message: &mut eraftpb::Message) {
     message.priority = DEFERRABLE;
 }
 
+pub(super) fn forbid_deferral(message: &mut eraftpb::Message) {
+    message.priority = 0;
+}
+
 pub(super) fn may_defer(message: &eraftpb::Message) -> bool {
     message.priority == DEFERRABLE
 }

@@ -1,4 +1,4 @@
-//! The lease protocol at run time: requests, heartbeat rounds, grants, reports, and the stable index.
+//! The lease protocol at run time: requests, heartbeat rounds, grants, and the stable index.
 
 use super::{Effect, Member, Reads};
 use crate::event::Event;
@@ -241,16 +241,6 @@ impl Member {
         state.holder.granted(now.mono, ask, floor, state.applied);
     }
 
-    pub(super) fn peer_applied(&mut self, now: Now, from: Slot, room: Room, index: Index) {
-        let me = self.config.slot;
-        let group = &mut self.group;
-        let state = group.room_mut(room);
-        state.stable.heard(from, index);
-        if let Some(grants) = &mut state.grants {
-            grants.report(now.mono, me, from, index);
-        }
-    }
-
     /// Leader: computes the stable index and announces it at once. No announcement is needed if all three nodes
     /// have applied that index, because they learn this from each other's reports.
     fn raise_stable(&mut self, now: Now, room: Room) {
@@ -313,22 +303,6 @@ impl Member {
             (false, true) => self.event(Event::LeaseUsable { room, floor }),
             (true, false) => self.event(Event::LeaseLost { room, why: "it ran out" }),
             _ => {}
-        }
-    }
-
-    /// Reports this node's progress to the other nodes, for each room affected since the last report. In a room
-    /// with a primary nobody waits for the report, so it is sent only if `at_tick` is true.
-    pub(super) fn tell_applied(&mut self, at_tick: bool) {
-        let group = &mut self.group;
-        for state in &mut group.rooms {
-            if state.concerned <= state.told || state.room.has_primary() && !at_tick {
-                continue;
-            }
-            state.told = state.concerned;
-            let report = Message::Applied { room: state.room, index: state.concerned, chain: state.chain };
-            for slot in self.config.slot.others() {
-                self.outbox.entry((slot, Lane::Fast)).or_default().push(report.clone());
-            }
         }
     }
 }

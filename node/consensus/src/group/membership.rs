@@ -202,7 +202,7 @@ impl Member {
         group.members = members;
         for state in &mut group.rooms {
             state.chain = chains.get(&state.room).copied().unwrap_or_default();
-            state.told = Index::ZERO;
+            state.reports.set_told(Index::ZERO);
         }
     }
 }

@@ -17,6 +17,7 @@ mod quiet;
 mod reads;
 mod ready;
 mod refill;
+mod reports;
 #[cfg(test)]
 mod tests;
 mod witness;
@@ -136,7 +137,7 @@ pub enum Effect {
 /// Maximum size of the leader's proposal queue, in bytes. Further proposals are dropped, and the proposing
 /// nodes send them again.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
-/// Appends up to this size (in bytes) may be sent in the same frame as small progress reports.
+/// Appends and proposals up to this size (in bytes) may be sent in the same frame as small progress reports.
 const SHARED_FRAME_BYTES_MAX: usize = 16 << 10;
 /// Ticks of silence after which the receiver of a snapshot counts as lost.
 const SNAPSHOT_SILENCE_TICKS: u32 = 80;
@@ -224,11 +225,10 @@ struct RoomState {
     /// This room has applied the log up to this index, on this node.
     applied: Index,
     /// `concerned` is the last applied entry that affected this room, and `chain` is the hash chain at that
-    /// entry. Both are reported to the other nodes at once. Later entries are reported with the next lease
-    /// request.
+    /// entry. Both are reported to the other nodes. Later entries are reported with the next lease request.
     concerned: Index,
     chain: u64,
-    told: Index,
+    reports: reports::Reports,
     /// The last committed entry that concerns this room.
     newest: Index,
     holder: Holder,
@@ -346,10 +346,7 @@ impl Member {
             Message::LeaseGrant { room, term, epoch, counter, floor } => {
                 self.lease_granted(now, room, crate::lease::Ask { term, epoch, counter }, floor);
             }
-            Message::Applied { room, index, chain } => {
-                self.peer_applied(now, from, room, index);
-                self.effects.push(Effect::PeerApplied { slot: from, room, index, chain });
-            }
+            Message::Applied { room, index, chain } => self.peer_applied(now, from, room, index, chain),
             Message::Stable { room, index } => {
                 group.room_mut(room).stable.announced(index);
             }
@@ -393,9 +390,9 @@ impl Member {
         self.tick_mark();
         self.tick_leadership();
         self.tick_fast_quorum();
-        self.announce_commit();
+        self.tick_quiet();
         self.send_receipts();
-        self.tell_applied(true);
+        self.tick_reports();
         self.repeat_stable(beats);
         self.tick_members();
         self.tick_snapshots(now);
@@ -485,31 +482,39 @@ impl Member {
             self.do_ready(now);
             self.choose_quiet();
             self.read_old_entries();
-            self.tell_applied(false);
         }
         out.append(&mut self.effects);
     }
 
     pub fn frames(&mut self, out: &mut Vec<Effect>) {
+        let is_started = self.started();
+        if is_started {
+            self.send_urgent_reports();
+        }
+        self.drop_repeated_acks();
         if self.outbox.is_empty() {
             return;
         }
+
+        let waiting = self.waiting_appends();
+        for to in self.config.slot.others().filter(|to| is_started && Some(*to) != waiting) {
+            self.add_reports(to);
+        }
+        self.share_frames();
+
         let from = self.member();
         let (confirmed, stored) = (self.confirmed(), self.stored());
-        self.share_frames();
-        let waiting = self.waiting_appends();
         for ((to, lane), messages) in self.outbox.extract_if(.., |(to, _), _| Some(*to) != waiting) {
             let envelope = Envelope { from, confirmed, stored, messages };
             out.push(Effect::Send { to, lane, envelope });
         }
     }
 
-    /// Puts the leader's reports and appends for a peer into one envelope, unless the appends are large. The peer
-    /// needs the appends before it can use the reports.
+    /// Puts the reports for a peer into the envelope with its appends or forwarded proposals, unless those are large.
+    /// A follower needs the appends before it can use the reports.
     fn share_frames(&mut self) {
         let small = |list: &Vec<Message>| {
-            let bytes: Option<usize> = list.iter().map(Message::entry_bytes).sum();
-            bytes.is_some_and(|bytes| bytes <= SHARED_FRAME_BYTES_MAX)
+            list.iter().map(Message::payload_bytes).sum::<usize>() <= SHARED_FRAME_BYTES_MAX
         };
         for slot in self.config.slot.others() {
             if self.outbox.get(&(slot, Lane::Bulk)).is_some_and(small)
@@ -634,7 +639,7 @@ impl RoomState {
             applied,
             concerned: applied,
             chain,
-            told: Index::ZERO,
+            reports: reports::Reports::default(),
             newest: applied,
             holder: Holder::new(now, epoch, lengths),
             was_usable: false,

@@ -114,7 +114,7 @@ impl Member {
             let leader = MemberId::from_raft(seen.leader).map(|m| m.slot);
             let group = &mut self.group;
             // A new leader does not know this node's applied indexes yet, so report them again.
-            group.rooms.iter_mut().for_each(|state| state.told = Index::ZERO);
+            group.rooms.iter_mut().for_each(|state| state.reports.set_told(Index::ZERO));
             self.event(Event::LeaderChanged { term, leader });
         }
     }
@@ -245,6 +245,13 @@ impl Member {
             if list.is_empty() || list.iter().any(|proposal| proposal.id.room == state.room) {
                 state.newest = index;
             }
+            if list.is_empty() {
+                // Such an entry begins a term, changes the members, or answers a probe. Any node may wait for it.
+                Slot::ALL.into_iter().for_each(|slot| state.reports.awaited_by(slot, index));
+            }
+            for proposal in list.iter().filter(|proposal| proposal.id.room == state.room) {
+                state.reports.awaited_by(proposal.id.slot, index);
+            }
         }
         group.origin.ordered(&list, now.mono + self.config.apply_timeout);
         self.effects.push(Effect::Committed { index, term: Term(entry.term), group: list });
@@ -305,7 +312,8 @@ impl Member {
             state.stable.heard(slot, index);
             // Do not report this index to the other nodes yet. The report needs the hash chain, which is known only
             // after the state is installed.
-            (state.concerned, state.told) = (index, index);
+            state.concerned = index;
+            state.reports.set_told(index);
         }
         self.effects.push(Effect::SnapshotInstalled { index });
         self.event(Event::SnapshotInstalled { index });

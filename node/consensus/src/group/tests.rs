@@ -6,6 +6,7 @@ use crate::Consensus;
 use plait_base::Bytes;
 
 mod busy;
+mod quiet;
 mod scripts;
 mod strange;
 mod table;

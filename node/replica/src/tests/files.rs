@@ -22,6 +22,8 @@ fn write_file(table: &mut Table, name: &'static str, bytes: Bytes) -> Index {
 fn opening_a_file_invalidates_its_cached_attributes_once() {
     let mut table = Table::laid();
     write_file(&mut table, "a", "text".into());
+    // After a tick, n2 knows that the write is stable.
+    table.pass(Duration::from_millis(25));
     let lookup = Ask::AskToCache(Query::Lookup { parent: Ino(2), name: "a".into() });
     let found = table.request(2, 0, Request::Files(lookup.clone()));
     let crate::Reply::Files(Ok(Answer::Cacheable(Attr { ino, .. }, _))) = found else { panic!("{found:?}") };

@@ -38,6 +38,8 @@ fn a_long_step_causes_no_election_and_loses_nothing() {
         let (mut table, other) = (Table::laid(), at.others().next().expect("there are three"));
         table.ask(1, 1, sql("CREATE TABLE t (id INT PRIMARY KEY, s TEXT)")).unwrap();
         table.ask(1, 1, sql("INSERT INTO t VALUES (1, 'a')")).unwrap();
+        // After a tick, every node knows that the row is stable.
+        table.pass(Duration::from_millis(25));
         table.node(at).lend_sql_steps();
         let term = table.node(at).positions().term;
 
@@ -116,5 +118,24 @@ fn any_statement_of_a_request_waits_for_the_next_lease_and_runs_once() {
         assert!(reply.is_ok(), "{text}: {reply:?}");
         let after = table.give(at, 2, "SELECT 100 * @runs + n FROM t");
         assert_eq!(table.value(after), Value::Int(100 + n), "{text}");
+    }
+}
+
+/// Time stands still here, so no tick sends the reports that the reading node lacks.
+#[test]
+fn a_read_of_what_another_node_has_just_written_waits_for_no_tick() {
+    let mut table = Table::laid();
+    table.ask(1, 1, sql("CREATE TABLE t (id INT PRIMARY KEY)")).unwrap();
+    let mut rows = 0;
+    for writer in Slot::ALL {
+        for reader in writer.others() {
+            rows += 1;
+            table.give(writer, 1, &format!("INSERT INTO t VALUES ({rows})"));
+            table.settle();
+
+            let count = table.give(reader, 2, "SELECT COUNT(*) FROM t");
+            table.settle();
+            assert_eq!(table.value(count), Value::Int(rows), "{writer} wrote, and {reader} reads");
+        }
     }
 }
