@@ -1,6 +1,8 @@
 //! The host's network interface: listen, accept and connect. Sockets are real in a process and simulated in
 //! tests.
 
+mod unix;
+
 use plait_proto::local;
 use socket2::{SockRef, TcpKeepalive};
 use std::future::Future;
@@ -11,7 +13,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::net::{TcpListener, TcpStream, UnixStream};
+use tokio::net::{TcpListener, TcpStream};
 
 /// A real or simulated network. Addresses are strings, and are resolved on use.
 pub trait Net: Clone + Send + Sync + 'static {
@@ -42,7 +44,7 @@ pub enum Listener {
 
 pub enum Stream {
     Tcp(TcpStream),
-    Unix(UnixStream),
+    Unix(unix::Stream),
 }
 
 fn unix(address: &str) -> Option<&Path> {
@@ -71,14 +73,15 @@ impl Net for Real {
             }
             // The client is on this machine and has no port.
             Listener::Unix(listener) => {
-                Ok((Stream::Unix(listener.accept().await?), (Ipv4Addr::LOCALHOST, 0).into()))
+                let stream = unix::Stream::new(listener.accept().await?)?;
+                Ok((Stream::Unix(stream), (Ipv4Addr::LOCALHOST, 0).into()))
             }
         }
     }
 
     async fn connect(&self, to: &str) -> io::Result<Stream> {
         if let Some(path) = unix(to) {
-            return local::connect(path).await.map(Stream::Unix);
+            return local::connect(path).await.and_then(unix::Stream::new).map(Stream::Unix);
         }
         let stream = TcpStream::connect(to).await?;
         stream.set_nodelay(true)?;

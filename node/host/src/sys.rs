@@ -4,6 +4,10 @@
 #![allow(unsafe_code)]
 
 use std::io;
+use std::os::fd::AsRawFd;
+use std::os::unix::net::UnixStream;
+use tokio::io::unix::AsyncFd;
+use tokio::io::{Interest, ReadBuf};
 
 fn clock(id: libc::clockid_t) -> libc::timespec {
     let mut at = libc::timespec { tv_sec: 0, tv_nsec: 0 };
@@ -42,6 +46,25 @@ pub fn random(bytes: &mut [u8]) {
                 "getrandom fails only when interrupted: {error}"
             );
         }
+    }
+}
+
+/// Lets the runtime watch a socket for these events only.
+pub fn watch(socket: UnixStream, interest: Interest) -> io::Result<AsyncFd<UnixStream>> {
+    // SAFETY: the socket owns its descriptor, so that stays open and the same until the result is dropped.
+    Ok(unsafe { AsyncFd::register_with_interest(socket, interest) }?)
+}
+
+/// Reads from a socket into the free part of `buf`, which need not be initialised. Returns the number of bytes.
+pub fn receive(socket: &UnixStream, buf: &mut ReadBuf<'_>) -> io::Result<usize> {
+    // SAFETY: the kernel writes only into the free part, and has initialised as many bytes of it as it returns.
+    unsafe {
+        let free = buf.unfilled_mut();
+        let read = libc::recv(socket.as_raw_fd(), free.as_mut_ptr().cast(), free.len(), 0);
+        let read = usize::try_from(read).map_err(|_| io::Error::last_os_error())?;
+        buf.assume_init(read);
+        buf.advance(read);
+        Ok(read)
     }
 }
 
