@@ -34,7 +34,7 @@ use crate::routes::Routes;
 use crate::shim::{Fate, Shim};
 use crate::turned_away::{self, TurnedAway};
 use plait_base::Outlined;
-use plait_base::{Bytes, Mono, Slot};
+use plait_base::{Bytes, Mono, Now, Slot};
 use plait_replica::cache::{End, Then};
 use plait_replica::trail::Trail;
 use plait_replica::{
@@ -112,6 +112,8 @@ pub struct Drive {
     /// Set while the node is stopping: the deadline for outstanding answers.
     stopping: Option<Instant>,
     timer: Pin<Box<Sleep>>,
+    /// The machine's deadline for which the timer is set.
+    timer_for: Mono,
     /// Set once the machine must not be used any more.
     exit: Option<Exit>,
 }
@@ -141,6 +143,7 @@ impl Drive {
             requests: 0,
             stopping: None,
             timer: Box::pin(sleep_until(Instant::now())),
+            timer_for: Mono(0),
             exit: None,
         }
     }
@@ -199,7 +202,10 @@ impl Drive {
             return Err(self.exit.insert(exit).clone());
         }
         let deadline = self.parts.replica.deadline();
-        if deadline != Mono(0) {
+        // Setting the timer again may make it earlier by a rounding error, and that costs tokio a system call.
+        let is_set = deadline == self.timer_for && !self.timer.is_elapsed() && self.stopping.is_none();
+        if deadline != Mono(0) && !is_set {
+            self.timer_for = deadline;
             let left = deadline.since(self.parts.clock.now().mono).min(Duration::from_secs(3600));
             let due = Instant::now() + left;
             let due =
@@ -263,16 +269,18 @@ impl Drive {
             }
             self.news = news;
         }
-        for arrival in ready.frames.drain(..) {
-            inputs += self.take(arrival.into());
+        // All these inputs were received before the round began, so they can share one reading of the clock.
+        let now = self.parts.clock.now();
+        inputs += ready.frames.len() + ready.asked.len();
+        for frame in ready.frames.drain(..) {
+            self.parts.replica.take(now, frame);
         }
         self.parts.replica.set_traffic(self.parts.doors.traffic.read());
         for asked in ready.asked.drain(..) {
-            inputs += self.asked(asked, begin);
+            self.asked(asked, now);
         }
         self.ready = ready;
 
-        let now = self.parts.clock.now();
         let deadline = self.parts.replica.deadline();
         if deadline <= now.mono {
             // Deadlines 0 (unfinished work) and 1 (first lease request) are not real times, so they are never late.
@@ -331,38 +339,38 @@ impl Drive {
         1
     }
 
-    fn asked(&mut self, asked: Asked, now: Mono) -> usize {
-        match asked {
+    fn asked(&mut self, asked: Asked, now: Now) {
+        let input = match asked {
             Asked::Request { session, request, reply } => {
                 self.requests += 1;
                 let ticket = self.routes.add(session, reply);
-                self.routes.stamp(ticket, now);
+                self.routes.stamp(ticket, now.mono);
                 if self.stopping.is_some() {
                     let why = "it is stopping".to_owned();
-                    self.routes.answer(ticket, Reply::Refused(Refusal::NotPrimary { why }));
-                    return 0;
+                    return self.routes.answer(ticket, Reply::Refused(Refusal::NotPrimary { why }));
                 }
-                self.take(Input::Request { ticket, session, request })
+                Input::Request { ticket, session, request }
             }
             Asked::Closed { session } => {
                 self.routes.closed(session);
                 self.cache_clients.remove(&session.0);
                 self.moving.remove(&session.0);
-                self.take(Input::Closed { session })
+                Input::Closed { session }
             }
-            Asked::Interrupt { session } => self.take(Input::Interrupt { session }),
+            Asked::Interrupt { session } => Input::Interrupt { session },
             Asked::CacheOpened { client, input, to } => {
                 self.cache_clients.insert(client.0, to);
-                self.take(Input::Cache { client, input })
+                Input::Cache { client, input }
             }
-            Asked::Cache { client, input } => self.take(Input::Cache { client, input }),
+            Asked::Cache { client, input } => Input::Cache { client, input },
             Asked::Files { request, call } => {
                 self.requests += 1;
                 let ticket = self.routes.add_call(call);
                 let (session, request) = (FILES_SESSION, Request::Files(request));
-                self.take(Input::Request { ticket, session, request })
+                Input::Request { ticket, session, request }
             }
-        }
+        };
+        self.parts.replica.take(now, input);
     }
 
     fn put_out(&mut self, output: Output) -> Option<Exit> {

@@ -3,11 +3,11 @@
 use crate::disk::Done;
 use crate::edge::cache::Outbox;
 use crate::edge::files::Call;
-use crate::peers::Arrival;
+use crate::peers::Incoming;
 use crate::shim::Rule;
 use crate::task;
 use plait_base::{BootEpoch, Slot};
-use plait_replica::{CacheInput, Input, Lane, SessionId};
+use plait_replica::{CacheInput, Input, SessionId};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -292,8 +292,7 @@ pub struct Inbox {
     pub control: mpsc::Receiver<Control>,
     pub done: mpsc::UnboundedReceiver<Done>,
     pub presence: mpsc::Receiver<()>,
-    /// One queue for each lane, so that urgent frames never wait behind large ones.
-    pub frames: [mpsc::Receiver<Arrival>; Lane::ALL.len()],
+    pub frames: Incoming,
     pub asked: mpsc::Receiver<Asked>,
 }
 
@@ -304,7 +303,7 @@ pub struct Ready {
     pub done: Vec<Done>,
     pub presence: Vec<()>,
     /// Frames of the fast lane come first.
-    pub frames: Vec<Arrival>,
+    pub frames: Vec<Input>,
     pub asked: Vec<Asked>,
 }
 
@@ -312,9 +311,10 @@ impl Inbox {
     /// Takes all ready inputs, and returns true if there were any. `open` is false while the disk queue is too
     /// long. In that case no requests are taken, and frames are taken only from the fast lane.
     pub fn poll(&mut self, cx: &mut Context<'_>, ready: &mut Ready, open: bool, each_max: usize) -> bool {
+        let mut any = self.frames.poll(cx, &mut ready.frames, !open, each_max);
+
         // Polling an empty queue registers a waker. That is needed only if the node has nothing else to do.
         for may_wait in [false, true] {
-            let mut any = false;
             macro_rules! take {
                 ($queue:expr, $taken:expr) => {
                     any |= (may_wait || !$queue.is_empty())
@@ -324,11 +324,6 @@ impl Inbox {
             take!(self.control, ready.control);
             take!(self.done, ready.done);
             take!(self.presence, ready.presence);
-            for (lane, frames) in Lane::ALL.into_iter().zip(&mut self.frames) {
-                if open || lane == Lane::Fast {
-                    take!(frames, ready.frames);
-                }
-            }
             if open {
                 take!(self.asked, ready.asked);
             }
@@ -337,12 +332,6 @@ impl Inbox {
             }
         }
         false
-    }
-}
-
-impl From<Arrival> for Input {
-    fn from(arrival: Arrival) -> Input {
-        Input::Recv { from: arrival.from, lane: arrival.lane, bytes: arrival.bytes }
     }
 }
 

@@ -15,7 +15,7 @@ use crate::exit::Exit;
 use crate::inbox::{Asked, Control, Doors, Inbox};
 use crate::lines::Lines;
 use crate::net::Net;
-use crate::peers::{Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
+use crate::peers::{Incoming, Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
 use crate::shim::Shim;
 use crate::task;
 use plait_base::Outlined;
@@ -141,8 +141,7 @@ pub async fn run_with<N: Net>(
 
     let shim = Shim::new(config.seed(), config.slot);
     let (presence, presence_news) = Presence::new(shim.cuts());
-    let lanes = Lane::ALL.map(|_| mpsc::channel(config.host.inbox_max));
-    let arrivals = lanes.each_ref().map(|(sender, _)| sender.clone());
+    let (greeted, incoming) = Incoming::new();
     let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, config.host.peer_queue_bytes_max));
     let queues = Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)));
     let lines = world.lines.clone();
@@ -173,7 +172,7 @@ pub async fn run_with<N: Net>(
         me: me.clone(),
         presence: presence.clone(),
         tunnels: keys.as_ref().map(|keys| keys.tunnels.clone()),
-        arrivals,
+        greeted,
         greeting_timeout: config.host.greeting_timeout,
         doors: doors.clone(),
         answer_timeout: config.host.answer_timeout,
@@ -213,7 +212,7 @@ pub async fn run_with<N: Net>(
             control: queued.control,
             done: world.done,
             presence: presence_news,
-            frames: lanes.map(|(_, receiver)| receiver),
+            frames: incoming,
             asked: queued.asked,
         },
         wake_inputs_max: config.host.wake_inputs_max,

@@ -11,6 +11,7 @@
 //! greeting is refused, and both sides log the reason.
 
 mod dial;
+mod incoming;
 mod keys;
 mod presence;
 mod queue;
@@ -18,10 +19,11 @@ mod serve;
 mod tunnels;
 
 pub use dial::{HTTP_FRAME_BYTES, WINDOW_BYTES, dial, keep, whole};
+pub use incoming::{Greeted, Incoming};
 pub use keys::Keys;
 pub use presence::{Presence, Way};
 pub use queue::{Figures, Outgoing, Queue};
-pub use serve::{Arrival, PeerDoor};
+pub use serve::PeerDoor;
 pub use tunnels::{CacheRoute, Tunnels};
 
 use plait_base::{BootEpoch, Bytes, ClusterId, Slot};

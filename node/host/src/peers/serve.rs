@@ -1,35 +1,27 @@
 //! Serves incoming connections from other nodes. A peer must send its greeting within a time limit, and may
 //! then send frames of limited size.
 
-use super::{NodeIdentity, Presence, Tunnels, Way, keys};
+use super::{Greeted, NodeIdentity, Presence, Tunnels, Way, keys};
 use crate::edge::accept::Place;
 use crate::edge::http::ask;
 use crate::inbox::{Control, Doors};
-use plait_base::{Bytes, Slot};
+use plait_base::Slot;
 use plait_proto::peer::v1::{Closed, Frame, StateReply, StateRequest, frame::Kind, peer_server::Peer};
 use plait_replica::Lane;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tonic::transport::CertificateDer;
 use tonic::transport::server::TlsConnectInfo;
 use tonic::{Extensions, Request, Response, Status, Streaming};
-
-/// A frame that has arrived.
-#[derive(Debug)]
-pub struct Arrival {
-    pub from: Slot,
-    pub lane: Lane,
-    pub bytes: Bytes,
-}
 
 /// Serves `plait.peer.v1.Peer`.
 pub struct PeerDoor {
     pub me: Arc<NodeIdentity>,
     pub presence: Arc<Presence>,
     pub tunnels: Option<Arc<Tunnels>>,
-    /// The queues of frames that have arrived, by lane.
-    pub arrivals: [mpsc::Sender<Arrival>; Lane::ALL.len()],
+    /// Takes the streams to the main loop, which reads their frames.
+    pub greeted: mpsc::Sender<Greeted>,
     pub greeting_timeout: Duration,
     pub doors: Doors,
     pub answer_timeout: Duration,
@@ -54,7 +46,7 @@ impl Peer for PeerDoor {
                 }
                 // The guard is dropped even if the connection dies and this call is cancelled.
                 let _open = self.presence.opened(from, Way::In, lane);
-                self.carry_from(from, lane, &mut frames).await
+                self.carry_from(from, lane, frames).await
             }
             Err(why) => {
                 tracing::warn!(why, "a greeting was refused");
@@ -105,23 +97,10 @@ impl PeerDoor {
         }
     }
 
-    async fn carry_from(&self, from: Slot, lane: Lane, frames: &mut Streaming<Frame>) -> String {
-        let inbox = &self.arrivals[lane.at()];
-        loop {
-            let bytes = match frames.message().await {
-                Ok(Some(Frame { kind: Some(Kind::Data(bytes)) })) => bytes,
-                Ok(Some(_)) => return "a frame after the greeting holds no data".into(),
-                Ok(None) => return "the caller ended the stream".into(),
-                Err(status) => return format!("a frame can't be read: {}", status.message()),
-            };
-            if let Err(why) = plait_replica::Frame::sound(&bytes) {
-                // Later frames may be damaged too. A new connection starts from a known state.
-                return format!("a frame {why}");
-            }
-            // If this node is behind, the sender's queue fills and drops its oldest frames.
-            if inbox.send(Arrival { from, lane, bytes }).await.is_err() {
-                return "this node is stopping".into();
-            }
-        }
+    /// Hands the stream to the main loop, and returns the reason why it has ended.
+    async fn carry_from(&self, from: Slot, lane: Lane, frames: Streaming<Frame>) -> String {
+        let (ended, why) = oneshot::channel();
+        let _ = self.greeted.send(Greeted { from, lane, frames: Box::pin(frames), ended }).await;
+        why.await.unwrap_or_else(|_| "this node is stopping".into())
     }
 }
