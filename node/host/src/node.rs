@@ -15,7 +15,7 @@ use crate::exit::Exit;
 use crate::inbox::{Asked, Control, Doors, Inbox};
 use crate::lines::Lines;
 use crate::net::Net;
-use crate::peers::{Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
+use crate::peers::{Incoming, Keys, Link, NodeIdentity, PeerDoor, Presence, Queue, keep};
 use crate::shim::Shim;
 use crate::task;
 use plait_base::Outlined;
@@ -142,9 +142,8 @@ pub async fn run_with<N: Net>(
 
     let shim = Shim::new(config.seed(), config.slot);
     let (presence, presence_news) = Presence::new(shim.cuts());
+    let (greeted, incoming) = Incoming::new();
     let queued_bytes_max = doors.budget.part(QUEUE_PARTS);
-    let lanes = Lane::ALL.map(|lane| mpsc::channel(arrivals_max(&config, lane, queued_bytes_max)));
-    let arrivals = lanes.each_ref().map(|(sender, _)| sender.clone());
     let peer_bytes_max = queued_bytes_max.min(config.host.peer_queue_bytes_max as u64) as usize;
     let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, peer_bytes_max));
     let queues = Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)));
@@ -176,7 +175,7 @@ pub async fn run_with<N: Net>(
         me: me.clone(),
         presence: presence.clone(),
         tunnels: keys.as_ref().map(|keys| keys.tunnels.clone()),
-        arrivals,
+        greeted,
         greeting_timeout: config.host.greeting_timeout,
         doors: doors.clone(),
         answer_timeout: config.host.answer_timeout,
@@ -216,7 +215,7 @@ pub async fn run_with<N: Net>(
             control: queued.control,
             done: world.done,
             presence: presence_news,
-            frames: lanes.map(|(_, receiver)| receiver),
+            frames: incoming,
             asked: queued.asked,
         },
         wake_inputs_max: config.host.wake_inputs_max,
@@ -235,16 +234,6 @@ pub async fn run_with<N: Net>(
     };
     shut_down(&doors, tasks).await;
     exit
-}
-
-/// The number of frames of a lane that may wait for the machine, so that they take about `bytes_max` at the most.
-fn arrivals_max(config: &Config, lane: Lane, bytes_max: u64) -> usize {
-    let frames = if lane == Lane::Bulk {
-        bytes_max / (config.limits.entry_bytes_max as u64 / 2).max(1)
-    } else {
-        u64::MAX
-    };
-    frames.clamp(1, config.host.inbox_max as u64) as usize
 }
 
 fn configure_cache(config: &Config, replica: &mut Replica) {

@@ -239,7 +239,7 @@ impl Store {
             }
             let certified = match work.stage {
                 Stage::Rows => {
- *budget = budget.saturating_sub(self.row_work(&set, work.at));
+                    *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     self.certify_row(&set, work.at, origin)
                         .and_then(|()| self.certify_unique(&set, work.at, &mut work.taken, budget))
                         .map(|()| {
@@ -256,7 +256,7 @@ impl Store {
                     None => break,
                 },
                 Stage::Write => {
- *budget = budget.saturating_sub(self.row_work(&set, work.at));
+                    *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     if work.at == 0 {
                         self.note_last_ids(&set, work.seqno);
                     }
@@ -277,7 +277,10 @@ impl Store {
     /// The units of work for certifying or writing one row. The table's average stands for the size of the stored row.
     fn row_work(&self, set: &WriteSet, at: usize) -> u32 {
         let row = &set.rows[at];
-        let stored = self.tables.get(&set.tables[row.table].0).map_or(0, |table| table.hash.bytes() / table.live.max(1));
+        let stored = self
+            .tables
+            .get(&set.tables[row.table].0)
+            .map_or(0, |table| table.hash.bytes() / table.live.max(1));
         (1 + stored.max(row.bytes() as u64) / UNIT_BYTES).min(u32::MAX.into()) as u32
     }
 
