@@ -12,6 +12,7 @@
 
 mod cells;
 
+use crate::apply::UNIT_BYTES;
 use crate::apply::{class_of, used_id};
 use crate::check::{Compile, Conditions};
 use crate::definition::{Check, Column, ColumnType, ForeignKey, Form, IndexDef, IndexPart, TableDef};
@@ -154,7 +155,8 @@ impl Store {
                 *under_way = Some(altering);
                 return None;
             }
-            *budget = budget.saturating_sub(work);
+            let bytes = entry.newest.raw().map_or(0, |row| row.len() as u64);
+            *budget = budget.saturating_sub(work + (bytes / UNIT_BYTES) as u32);
             last = Some(key);
             let done = match &mut *way {
                 Way::InPlace(info, built) => {

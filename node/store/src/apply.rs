@@ -29,7 +29,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// A row takes one more unit of work for each so many bytes, which are copied and hashed.
-const UNIT_BYTES: u64 = 4096;
+pub(crate) const UNIT_BYTES: u64 = 4096;
 
 /// An operation in progress.
 pub(crate) struct Work {
