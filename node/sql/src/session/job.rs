@@ -38,6 +38,8 @@ pub(crate) struct Job {
 }
 
 /// The source of the next action.
+// A session has only one `Plan`, so the size of the enum does not matter.
+#[allow(clippy::large_enum_variant)]
 pub(crate) enum Plan {
     One(Option<Action>),
     Sql(Script),
