@@ -46,7 +46,7 @@ fn fill(cluster: &Cluster, statement: &str) -> (u32, bool) {
 fn a_full_memory_is_a_refusal() {
     let cluster = Cluster::new("memory");
     let sql = |text: &str| cluster.plait(&["sql", "-e", text]).ok();
-    let insert = "INSERT INTO t (b) VALUES (REPEAT('x', 1000000))";
+    let insert = "INSERT INTO t (b) VALUES (REPEAT('x', 3000000))";
     up_within(&cluster, SMALL_KIB).ok();
     sql("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)");
     let (rows, has_warned) = fill(&cluster, insert);
@@ -62,7 +62,7 @@ fn a_full_memory_is_a_refusal() {
     assert_eq!(fill(&cluster, insert).0, rows);
 
     sql("DROP TABLE t; CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b INT, KEY (a), KEY (b))");
-    let small = "INSERT INTO t (a, b) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 70) \
+    let small = "INSERT INTO t (a, b) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150) \
         SELECT x.i, y.i FROM n x, n y";
     assert!(fill(&cluster, small).0 > 3);
     let all = cluster.plait(&["sql", "-e", "DELETE FROM t"]).refused(1);

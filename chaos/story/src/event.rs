@@ -139,10 +139,6 @@ impl Event {
             }
             "checkpoint_done" => format!("has written its checkpoint (seqno {})", fact("seqno")),
             "checkpoint_failed" => format!("can't write its checkpoint: {}", fact("why")),
-            "checkpoint_lags" => {
-                "lets the writers of the cache and the files wait for its checkpoint".to_owned()
-            }
-            "session_ended_for_memory" => "has ended a SQL session, because its memory is short".to_owned(),
             "log_cut" => format!("drops the entries of its log below {}", fact("below")),
             "member_removed" => format!("removes {} from the group", fact("member")),
             "learner_added" => format!("takes {} into the group, without a vote", fact("member")),
@@ -184,12 +180,14 @@ impl Event {
         }
     }
 
-    /// Describes an event of a disk or of the site, or one that has no sentence.
+    /// Describes an event of a disk, of the memory or of the site, or one that has no sentence.
     fn other_words(&self) -> String {
         match self.name.as_str() {
             "disk_set" if self.fact("full") == "true" => "has a full disk".into(),
             "disk_set" if self.fact("sync_ms") == "0" => "has a sound disk again".into(),
             "disk_set" => format!("has a slow disk: each sync takes {} ms longer", self.fact("sync_ms")),
+            "checkpoint_lags" => "lets the writers of the cache and the files wait for its checkpoint".into(),
+            "session_ended_for_memory" => "has ended a SQL session, because its memory is short".into(),
             "site_up" => format!("the site is up, with {}: plait site up", self.fact("application")),
             "backup_stored" => format!("the backup {} is stored: plait backup create", self.fact("id")),
             "restored" => format!("is restored from the backup {}: plait backup restore", self.fact("id")),

@@ -10,6 +10,8 @@ use std::path::Path;
 
 /// Address space that is no data: the program's code, and ranges that are only reserved.
 const CODE_BYTES: u64 = 128 << 20;
+/// A door takes one connection for each so many bytes of the budget.
+const CONNECTION_BYTES: u64 = 256 << 10;
 /// The least budget, whatever the limits say.
 const LEAST_BYTES: u64 = 64 << 20;
 
@@ -20,6 +22,12 @@ pub fn budget(config: &Config) -> Budget {
         None | Some(0) => Budget::default(),
         Some(bytes) => Budget::new(bytes.max(LEAST_BYTES), config.cache.memory_bytes_max, crate::gauge::read),
     }
+}
+
+/// Lowers each door's number of connections to what the budget allows.
+pub fn fit_connections(config: &mut Config) {
+    let most = budget(config).part(CONNECTION_BYTES).min(usize::MAX as u64) as usize;
+    config.host.connections_max.0.values_mut().for_each(|max| *max = most.min(*max));
 }
 
 /// The memory that this node offers to the rows.

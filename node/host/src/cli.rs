@@ -319,6 +319,7 @@ fn run(mut config: Config, lifeline: bool) -> Exit {
         Ok(lock) => lock,
         Err(exit) => return exit,
     };
+    crate::capacity::fit_connections(&mut config);
     let files = sys::raise_open_files();
     // The tunnel may take as many file descriptors as all other doors together.
     let shares = if config.listen.tunnel.is_empty() { 1 } else { 2 };

@@ -3,7 +3,7 @@
 use crate::clock::{Clock, Shifted};
 use crate::config::{Config, HTTPS};
 use crate::disk::{Checkpoints, Contents, Done, Files};
-use crate::drive::{Drive, Parts, Probe, Seat, StepRunner};
+use crate::drive::{Drive, Parts, Probe, Queues, Seat, StepRunner};
 use crate::edge::accept::Door;
 use crate::edge::admin::AdminDoor;
 use crate::edge::files::Files as SharedFiles;
@@ -144,9 +144,7 @@ pub async fn run_with<N: Net>(
     let (presence, presence_news) = Presence::new(shim.cuts());
     let (greeted, incoming) = Incoming::new();
     let queued_bytes_max = doors.budget.part(QUEUE_PARTS);
-    let peer_bytes_max = queued_bytes_max.min(config.host.peer_queue_bytes_max as u64) as usize;
-    let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, peer_bytes_max));
-    let queues = Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)));
+    let queues = peer_queues(&config, queued_bytes_max);
     let lines = world.lines.clone();
     let mut events =
         Events::new(config.slot, config.host.events_ring_max, config.host.flow_bytes_max, world.lines);
@@ -234,6 +232,13 @@ pub async fn run_with<N: Net>(
     };
     shut_down(&doors, tasks).await;
     exit
+}
+
+/// The queues of outgoing frames. Each holds at most `bytes_max`, or less if the configuration says so.
+fn peer_queues(config: &Config, bytes_max: u64) -> Queues {
+    let bytes_max = bytes_max.min(config.host.peer_queue_bytes_max as u64) as usize;
+    let queue = |_| Arc::new(Queue::new(config.host.peer_queue_frames_max, bytes_max));
+    Slot::ALL.map(|to| (to != config.slot).then(|| Lane::ALL.map(queue)))
 }
 
 fn configure_cache(config: &Config, replica: &mut Replica) {

@@ -246,12 +246,14 @@ impl Replica {
             self.checkpoints.mark = None;
             self.begin_checkpoint(pinned);
         }
-        let needed = self.needed_log_bytes();
+        let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
+        // While writers wait, the log stands still, and the checkpoint must hurry most.
+        let grown = if self.checkpoints.run.is_some() && self.is_log_too_long() { u64::MAX } else { grown };
         if let Some(op) = self
             .checkpoints
             .run
             .as_mut()
-            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, needed))
+            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, grown))
         {
             self.checkpoint(op);
         }

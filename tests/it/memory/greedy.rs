@@ -2,7 +2,7 @@
 
 use super::{assert_no_node_has_ended, up_within};
 use plait_tests::cluster::{Cluster, run};
-use plait_tests::need;
+
 use plait_tests::tree::root;
 use std::process::Command;
 use std::time::Duration;
@@ -38,13 +38,13 @@ fn greedy_clients_end_no_node() {
 }
 
 #[test]
-#[ignore = "a soak runs it"]
+#[ignore = "long"]
 fn ten_minutes_with_300_mib() {
     survives(300, 600);
 }
 
 #[test]
-#[ignore = "a soak runs it"]
+#[ignore = "long"]
 fn ten_minutes_with_1_gib() {
     survives(1024, 600);
 }

@@ -1,10 +1,10 @@
 //! One greedy client at a time: what it is told, and what the others keep.
 
 use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, up_within};
+use plait_client::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
 use plait_tests::{need, wait};
-use plait_wire::resp::Answer;
 use serde_json::Value;
 
 const SETTING: &str = "host.memory_bytes_max";
@@ -54,7 +54,7 @@ fn an_idle_reader_is_ended_and_the_writer_goes_on() {
 
     assert_refused(reader.query("SELECT COUNT(*) FROM t"), 1041);
     assert_eq!(writer.query("SELECT MIN(n) FROM t"), Told::Rows(vec![vec![Some("35".to_owned())]]));
-    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("session_ended_for_memory"));
+    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("its memory is short"));
     assert_no_node_has_ended(&cluster);
 }
 
@@ -79,7 +79,7 @@ fn temporary_tables_sorts_and_requests_are_refused() {
 #[test]
 fn the_cache_keeps_to_its_share_and_the_cluster_starts_again() {
     let cluster = with_wide_rows("memory-cache");
-    assert_eq!(set_values(&cluster, "1", 200), None);
+    assert_eq!(set_values(&cluster, "1", 100), None);
     assert!((20..40).contains(&count(&cluster, "1")));
 
     let refusal = set_values(&cluster, "0", 200).expect("database 0 loses no key");
@@ -140,8 +140,8 @@ fn the_log_keeps_its_bound_under_a_flood() {
             // The primary may have 16 MiB under way, and one more value.
             let bytes = longest();
             assert!(bytes < BOUND + (18 << 20), "{bytes}");
-            if flood.is_finished() { Ok(()) } else { Err(bytes) }
+            if flood.is_finished() { Ok(()) } else { Err(format!("the log has {bytes} bytes")) }
         });
     });
-    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("checkpoint_lags"));
+    assert!(cluster.plait(&["events", "-n", "1000"]).ok().out.contains("wait for its checkpoint"));
 }

@@ -19,7 +19,7 @@ use crate::peers::{CacheRoute, Tunnels};
 use crate::shim::Cuts;
 use crate::task;
 use plait_base::Slot;
-use plait_base::budget::Pressure;
+
 use plait_proto::channel::Socket;
 use plait_proto::relay::{Carried, Relay};
 use plait_proto::tunnel::splice;
@@ -74,8 +74,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
     task::spawn_in(tasks, async move {
         loop {
             let (stream, from) = door.accept().await;
-            let has_memory = port.doors.budget.pressure() < Pressure::Critical;
-            let Some(place) = has_memory.then(|| port.enter(&port.places)).flatten() else {
+            let Some(place) = port.enter(&port.places) else {
                 refuse(stream).await;
                 continue;
             };

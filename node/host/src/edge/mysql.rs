@@ -29,7 +29,7 @@ use crate::sys;
 use crate::task;
 use columns::{Shape, column};
 use kill::Kill;
-use plait_base::budget::Pressure;
+
 use plait_base::{ClusterId, Slot};
 use plait_sql::{self as store, Charset};
 use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Okay, Param, Stored, auth};
@@ -135,9 +135,7 @@ impl MysqlDoor {
             shared.doors.traffic.connections.add(1);
             let number = next;
             next = next.checked_add(3).unwrap_or(first);
-            let has_memory = shared.doors.budget.pressure() < Pressure::Critical;
-            let place = has_memory.then(|| shared.places.enter(number, shared.doors.session()));
-            let Some(place) = place.flatten() else {
+            let Some(place) = shared.places.enter(number, shared.doors.session()) else {
                 // If many connections arrive at once, some are closed without an error message, to save file descriptors.
                 let Ok(permit) = refusals.clone().try_acquire_owned() else { continue };
                 let mut out = Vec::new();
@@ -169,9 +167,6 @@ impl MysqlDoor {
     }
 
     fn too_many(&self) -> String {
-        if self.doors.budget.pressure() == Pressure::Critical {
-            return self.doors.budget.refusal("Too many connections: another one", "Close idle connections");
-        }
         format!("Too many connections: {} are open (host.sql_connections_max)", self.places.clients_max())
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct Run {
     /// Each part already holds the rows up to this position; 0 if it is written from scratch.
     since: [Seqno; 2],
     plain: kv::Plain,
-
+    exported_bytes: u64,
     /// True once the cache is exported. It is passed over if the other rooms begin again.
     has_cache: bool,
     /// Where the export continues; `None` if all rows are exported.
@@ -41,7 +41,7 @@ impl Run {
             pinned,
             since: [since; 2],
             plain: kv::Plain::default(),
-
+            exported_bytes: 0,
             has_cache: false,
             cursor: Some(vec![Room::Store as u8]),
             waiting: false,
@@ -50,8 +50,8 @@ impl Run {
     }
 
     /// Exports one batch.
-    /// The log has `needed_bytes` that can't be cut yet.
-    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits, needed_bytes: u64) -> Option<kv::Op> {
+    /// The log has grown by `grown_bytes` since the checkpoint began.
+    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits, grown_bytes: u64) -> Option<kv::Op> {
         let generation = self.made.number;
         if self.waiting || self.finishing {
             return None;
@@ -71,14 +71,14 @@ impl Run {
         };
         let (since, weight) = (&mut self.since[part as usize], &mut self.made.weights[part as usize]);
         // The log can't be cut before the end, and a flood adds many batches to it while one is written.
-        let half = limits.log_bound() / 2;
-        let lag = needed_bytes.saturating_sub(half).saturating_mul(BATCHES_MAX) / half.max(1);
+        let lag = grown_bytes.saturating_sub(self.exported_bytes + limits.log_bytes_max / 2);
         let batches =
-            lag.min(limits.budget.part(QUEUE_PARTS * 4) / BATCH_BYTES as u64).clamp(1, BATCHES_MAX) as u32;
+            (lag.min(limits.budget.part(QUEUE_PARTS * 4)) / BATCH_BYTES as u64).clamp(1, BATCHES_MAX) as u32;
         let mut budget = limits.step_work_max.saturating_mul(batches);
         let chunk =
             rooms.export(self.made.seqno, *since, &cursor, batches as usize * BATCH_BYTES, &mut budget);
 
+        self.exported_bytes += kv::weight(&chunk.rows);
         let is_unknown = part == Part::Plain && chunk.rows.iter().any(|(_, value)| value.is_none());
         *weight = weight.filter(|_| !is_unknown).map(|weight| weight + kv::weight(&chunk.rows));
         let weight_max = bytes.saturating_add(limits.checkpoint_log_bytes.max(bytes / WASTE_SHARE));

@@ -7,6 +7,7 @@ use crate::bind::scope::Values;
 use crate::bind::stored::computed;
 use crate::bind::{Binder, Reach};
 use crate::expr::{ColumnId, Expr, Op, Type};
+use crate::function::cast::Target;
 use plait_store::{ColumnType, Error};
 
 /// The expression of a hidden column, and the ids of that column and of its table's first.
@@ -16,11 +17,12 @@ pub struct Keyed {
     first: ColumnId,
 }
 
-/// Returns whether an operator can give an integer that its type has no room for, as `-a` and `ROUND(a, -1)` do. The
-/// hidden column then has another value than the expression.
+/// Returns whether the hidden column can have another value than an operator gives. `-a`, `ABS(a)` and `ROUND(a, -1)`
+/// can leave an integer's type, and a cast to a date follows the session's mode only in a query.
 fn leaves_its_type(expr: &Expr) -> bool {
-    let rounds = matches!(&expr.op, Op::Call(call) if call.function.name == "ROUND");
-    expr.ty.is_integer() && (rounds || matches!(expr.op, Op::Negate))
+    let rounds = matches!(&expr.op, Op::Call(call) if ["ROUND", "ABS"].contains(&call.function.name));
+    let follows_mode = matches!(expr.op, Op::Cast(Target::Moment(_)));
+    follows_mode || expr.ty.is_integer() && (rounds || matches!(expr.op, Op::Negate))
 }
 
 impl Binder<'_, '_> {

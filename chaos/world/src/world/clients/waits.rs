@@ -23,6 +23,10 @@ impl World {
             }
             return;
         }
+        if running.writes && self.runs(c, "flood") {
+            // These wait for the checkpoints of any node.
+            return;
+        }
         let (slot, asked_ns, now_ns) = (running.at.slot, running.asked_ns, self.now_ns);
         let awaits_row =
             running.form != Form::Request && self.judge.stalls.row_awaited_ns[slot.at()] > asked_ns;
