@@ -81,7 +81,7 @@ impl Listen {
 
 /// One value for each door that a node serves, by the door's name ([`plait_proto::doors`]).
 #[derive(Debug, Clone, PartialEq)]
-pub struct PerDoor<T>(BTreeMap<&'static str, T>);
+pub struct PerDoor<T>(pub(crate) BTreeMap<&'static str, T>);
 
 impl<T> PerDoor<T> {
     fn of(value: impl Fn(&Door) -> T) -> PerDoor<T> {
