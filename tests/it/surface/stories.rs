@@ -21,14 +21,15 @@ pub const CLUSTER: Story = Story {
         start n3, drill kill, explain, jobs, rotate, lab ls, power-off n3, chaos list, chaos run --seed 1, down",
 };
 
+/// A job that has just begun may have no step yet, so one has ended before `jobs ls`.
 pub const TOOLS: Story = Story {
     name: "tools",
     label: "tools ",
     commands: "up --set limits.checkpoint_log_bytes=1, console, files put note.txt var/a, files mv var/a var/b, \
         files get var/b copy.txt, files locks var/b, files rm var/b, sql -e CREATE/**/TABLE/**/t(a/**/INT), risks, \
         probe reads --rounds 2, probe cashiers --tries 2, probe cache --for 1s, load shop --for 1s, \
-        load shop --for 10m --detach, jobs ls, jobs cancel, jobs wait, failover cache, slow-disk n3 --delay 1ms, heal, \
-        aim request-lost, heal, \
+        load shop --for 1s --detach, jobs wait, load shop --for 10m --detach, jobs ls, jobs cancel, jobs wait, \
+        failover cache, slow-disk n3 --delay 1ms, heal, aim request-lost, heal, \
         chaos live --for 1s --faults none --out live, chaos check live/history.jsonl --workload bank, \
         debug checkpoint n1, kill n2 n3, full-disk n3, heal, down, wipe n2,n3 --i-accept-data-loss, \
         bootstrap --node n1 --i-accept-data-loss, hosts 127.0.0.1 127.0.0.2 127.0.0.3, hosts --update plait-hosts",
