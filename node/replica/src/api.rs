@@ -434,6 +434,7 @@ impl Limits {
         self.tick *= factor;
         self.lease *= factor;
         self.lease_late_max *= factor;
+        self.lease_timeout *= factor;
         self.leaderless_max *= factor;
         self
     }

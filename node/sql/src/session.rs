@@ -290,7 +290,8 @@ impl Session {
         };
         own.into_iter()
             .chain(&self.txn)
-            .any(|txn| txn.bytes() / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
+            .map(|txn| txn.bytes().max(txn.replaced_bytes()))
+            .any(|bytes| bytes / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
             || self.holds_much()
     }
 

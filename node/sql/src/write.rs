@@ -24,6 +24,8 @@ use plait_store::{Column, ColumnType, Datum, Error, Event, IdRun, LockMode, Valu
 
 /// Making one cell of a row is charged like reading this many bytes.
 const CELL_BYTES: usize = 32;
+/// The unit of work for finding a row pays for copying so many of its bytes.
+const ROW_BYTES: usize = 1024;
 
 /// How a statement treats rows that do not fit.
 #[derive(Debug, Default, Clone, Copy)]
@@ -267,7 +269,8 @@ impl RowWrite {
 
     fn defaults(&mut self, target: &Target, checks: &Checks) -> Result<(), Error> {
         let def = &target.table.info.def;
-        checks.reads(def.columns.len() * CELL_BYTES);
+        let old_bytes = self.found.as_ref().and_then(|found| found.row.as_ref()).map_or(0, |row| row.len());
+        checks.reads(def.columns.len() * CELL_BYTES + old_bytes.saturating_sub(ROW_BYTES));
         for at in &self.unset {
             self.new[*at] = match def.stamps.iter().any(|stamp| stamp.column == *at && stamp.default) {
                 true => stamp(&def.columns[*at], checks),

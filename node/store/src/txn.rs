@@ -516,7 +516,8 @@ impl Txn {
         error
     }
 
-    pub(crate) fn replaced_bytes(&self) -> u64 {
+    /// Size of the stored rows that the transaction has changed or deleted.
+    pub fn replaced_bytes(&self) -> u64 {
         self.replaced_bytes
     }
 

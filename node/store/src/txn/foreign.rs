@@ -8,6 +8,7 @@
 //! [`Txn::cascade`] until all cascades are complete.
 //! Not here: references between table definitions (`crate::foreign`).
 
+use crate::apply::UNIT_BYTES;
 use crate::check::Condition;
 use crate::definition::{Check, ForeignKey, Referential, TableDef};
 use crate::error::Error;
@@ -29,6 +30,8 @@ use std::sync::Arc;
 const DEPTH_MAX: usize = 15;
 /// Number of child rows changed in one batch. After each batch, the changes cascade to the next level.
 const BATCH: u32 = 64;
+/// A batch also ends when its rows have so many bytes.
+const BATCH_BYTES: usize = 1 << 20;
 
 /// A pending cascade from a changed parent row to its child rows, for one foreign key.
 #[derive(Debug)]
@@ -213,12 +216,13 @@ impl Txn {
             Some(_) => key.on_update,
         };
         let stays = matches!(action, Referential::NoAction | Referential::Restrict);
-        let mut found = Vec::new();
+        let (mut found, mut bytes) = (Vec::new(), 0);
         let most = (*budget).min(BATCH);
         let mut left = most;
         let walk = self.walk(store, &mut one.scan, &mut left, &mut |key, row| {
             found.push((key.to_vec(), row.to_vec()));
-            if stays { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            bytes += row.len();
+            if stays || bytes >= BATCH_BYTES { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         *budget -= most - left;
         if stays && !found.is_empty() {
@@ -227,7 +231,7 @@ impl Txn {
         let rewrites = !found.is_empty() && (action != Referential::Cascade || one.new.is_some());
         let formulas = if rewrites { dependents(store, &child.def, &key.columns)? } else { Vec::new() };
         for (place, row) in found {
-            *budget = budget.saturating_sub(1);
+            *budget = budget.saturating_sub(1 + (row.len() as u64 / UNIT_BYTES) as u32);
             let new = match (action, &one.new) {
                 (Referential::Cascade, None) => {
                     self.delete(store, &child, place)?;
@@ -257,7 +261,7 @@ impl Txn {
             };
             self.replace(store, &child, place, &values).map_err(taken)?;
         }
-        Ok(walk != Walk::Yield)
+        Ok(walk == Walk::End)
     }
 
     /// Returns the definition of a child table, for a cascade from its parent.

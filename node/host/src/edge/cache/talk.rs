@@ -28,6 +28,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 const READ_BYTES: usize = 16 << 10;
 /// Maximum bytes read ahead while earlier commands run. Further input waits in the kernel's buffer.
 const AHEAD_BYTES: usize = 1 << 20;
+/// Most bytes that a connection writes in one turn. The main loop waits for the turns of all connections.
+const TURN_BYTES: usize = 256 << 10;
 /// The most that a client may send while it does not read its answers.
 const UNREAD_INPUT_BYTES_MAX: usize = 256 << 20;
 /// Time-out for a client that neither reads its answers nor sends anything.
@@ -97,7 +99,7 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
 
 /// Lets the node's other tasks run after a read or write of many bytes, because the next one may be ready at once.
 async fn give_way(bytes: usize) {
-    if bytes >= AHEAD_BYTES / 4 {
+    if bytes >= TURN_BYTES {
         tokio::task::yield_now().await;
     }
 }
@@ -317,9 +319,10 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
             let held = length + self.buffer.len() + self.waiting.load(Relaxed);
             let may_read =
                 !self.has_ended && self.login_by.is_none() && self.has_room(UNREAD_INPUT_BYTES_MAX);
+            let mut turn = (&mut bytes).take(TURN_BYTES);
             tokio::select! {
                 biased;
-                written = self.writer.write_buf(&mut bytes) => give_way(written?).await,
+                written = self.writer.write_buf(&mut turn) => give_way(written?).await,
                 read = self.reader.read_buf(&mut self.buffer), if may_read => self.has_ended = read? == 0,
                 () = async { sleep(WRITE_TIMEOUT).await } => {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "it did not read its answer in time"));

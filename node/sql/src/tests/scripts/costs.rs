@@ -133,6 +133,35 @@ fn costly_rows_pause_more_often() {
     }
 }
 
+/// A change copies the whole row, also if the statement names none of its large columns.
+#[test]
+fn changes_of_large_rows_pause_more_often() {
+    for text in [
+        "UPDATE child SET n = n + 1",
+        "UPDATE child JOIN t ON t.id = parent SET n = 2",
+        "INSERT INTO child (id) SELECT id FROM child AS old ON DUPLICATE KEY UPDATE n = 2",
+        "REPLACE INTO child (id) SELECT id FROM child AS old",
+        "DELETE FROM child",
+        "UPDATE t SET id = 7",
+        "DELETE FROM t",
+    ] {
+        let mut node = node(1, 1);
+        let key = "FOREIGN KEY (parent) REFERENCES t (id) ON DELETE CASCADE ON UPDATE CASCADE";
+        rows(
+            &mut node,
+            &format!("CREATE TABLE child (id INT PRIMARY KEY, n INT, parent INT, b LONGBLOB, {key})"),
+        );
+        for id in 0..20 {
+            rows(&mut node, &format!("INSERT INTO child VALUES ({id}, 0, 0, REPEAT('x', 1000000))"));
+        }
+
+        let took = slices(&mut node, text);
+        assert!(took >= 3, "{text}: {took} slices");
+        let mut count = |condition| rows(&mut node, &format!("SELECT COUNT(*) FROM child WHERE {condition}"));
+        assert_eq!(count("n = 0 AND parent = 0"), count("id < 0"), "{text} has missed rows");
+    }
+}
+
 #[test]
 fn a_table_waits_for_the_one_that_ties_it() {
     let mut node = node(200, 1);
