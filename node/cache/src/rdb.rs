@@ -59,6 +59,8 @@ pub(crate) enum Unreadable {
     /// The dump's version is too new, or the dump is damaged.
     Footer,
     Value,
+    /// The value takes more memory than it may.
+    Size,
 }
 
 /// Serializes a value in the format of `DUMP`.
@@ -78,13 +80,13 @@ fn seal(mut bytes: Vec<u8>) -> Vec<u8> {
     bytes
 }
 
-/// Reads a value from the output of `DUMP`.
-pub(crate) fn restore(dump: &[u8]) -> Result<Value, Unreadable> {
-    read::value(open(dump)?).ok_or(Unreadable::Value)
+/// Reads a value from the output of `DUMP`. A small dump may have a large value, so its growth is limited.
+pub(crate) fn restore(dump: &[u8], bytes_max: u64) -> Result<Value, Unreadable> {
+    read::value(open(dump)?, bytes_max)
 }
 
-pub(crate) fn restore_libraries(dump: &[u8]) -> Result<Vec<Vec<u8>>, Unreadable> {
-    read::libraries(open(dump)?).ok_or(Unreadable::Value)
+pub(crate) fn restore_libraries(dump: &[u8], bytes_max: u64) -> Result<Vec<Vec<u8>>, Unreadable> {
+    read::libraries(open(dump)?, bytes_max)
 }
 
 /// Checks the footer of a dump (version and checksum), and returns the bytes before it.

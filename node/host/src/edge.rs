@@ -13,6 +13,7 @@ pub mod files;
 mod health;
 pub mod http;
 pub mod login;
+mod messages;
 pub mod mysql;
 pub mod places;
 pub mod sentinel;

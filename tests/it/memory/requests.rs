@@ -77,6 +77,22 @@ fn temporary_tables_sorts_and_requests_are_refused() {
 }
 
 #[test]
+fn large_messages_over_grpc_are_refused() {
+    let cluster = Cluster::new("memory-grpc");
+    up_within(&cluster, SMALL_KIB).ok();
+    let script = cluster.home.join("large.sql");
+    std::fs::write(&script, format!("SELECT LENGTH('{}');", "x".repeat(60 << 20))).unwrap();
+
+    let send = || cluster.shell(&format!("plait sql n1 < {}", script.display()));
+    for ran in std::thread::scope(|scope| [(); 3].map(|()| scope.spawn(send)).map(|it| it.join().unwrap())) {
+        assert!(ran.err.contains(SETTING), "{:.500}", ran.err);
+    }
+
+    cluster.plait(&["sql", "n1", "-e", "SELECT 1"]).ok();
+    assert_no_node_has_ended(&cluster);
+}
+
+#[test]
 fn the_cache_keeps_to_its_share_and_the_cluster_starts_again() {
     let cluster = with_wide_rows("memory-cache");
     assert_eq!(set_values(&cluster, "1", 100), None);

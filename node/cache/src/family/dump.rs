@@ -76,9 +76,10 @@ fn restore(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     if live < 0 {
         return Err(Fail::new("ERR Invalid TTL value, must be >= 0"));
     }
-    let value = rdb::restore(&args[3]).map_err(|why| match why {
+    let value = rdb::restore(&args[3], cx.server.change_bytes_max()).map_err(|why| match why {
         Unreadable::Footer => Fail::new("ERR DUMP payload version or checksum are wrong"),
         Unreadable::Value => Fail::new("ERR Bad data format"),
+        Unreadable::Size => cx.server.no_memory("The value", "Restore a smaller one"),
     })?;
     cx.server.admit_change(value.size() as u64)?;
     let since = if live == 0 || options.is_moment { 0 } else { cx.now };

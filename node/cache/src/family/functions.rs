@@ -221,9 +221,10 @@ fn restore(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
             ));
         }
     };
-    let codes = rdb::restore_libraries(&args[2]).map_err(|why| match why {
+    let codes = rdb::restore_libraries(&args[2], cx.server.change_bytes_max()).map_err(|why| match why {
         Unreadable::Footer => Fail::new("ERR DUMP payload version or checksum are wrong"),
         Unreadable::Value => Fail::new("ERR failed loading the given functions payload"),
+        Unreadable::Size => cx.server.no_memory("The code", "Restore less of it"),
     })?;
     let new = cx.server.check_dump(cx.cache, &codes, replaces, flushes)?;
     if flushes {

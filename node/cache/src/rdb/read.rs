@@ -1,7 +1,7 @@
 //! Decodes values. `None` always means that the bytes are damaged, or use an encoding that is not known.
 
-use super::kind;
 use super::packed::{Element, Input, Packed, decompress, intset};
+use super::{Unreadable, kind};
 use crate::args::maybe_float;
 use crate::sorted::Sorted;
 use crate::stream::{Entries, Group, Id, Info, Name, Parts, Pending, Stream};
@@ -10,11 +10,15 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// Maximum total size of the decompressed parts of a value, so that a small dump cannot fill the memory.
 const EXPANDED_BYTES_MAX: usize = 1 << 30;
+/// The memory of an element, beside its bytes.
+const ELEMENT_BYTES: usize = 16;
 
 struct Source<'a> {
     input: Input<'a>,
     /// Remaining budget of decompressed bytes; see [`EXPANDED_BYTES_MAX`].
     room: usize,
+    /// The memory that the rest of the value may take; `None` once it has needed more.
+    spare: Option<u64>,
     /// A part of the value that this cache has no place for.
     loss: Option<&'static str>,
 }
@@ -25,20 +29,36 @@ enum Length {
     Special(u8),
 }
 
-pub fn value(bytes: &[u8]) -> Option<Value> {
-    let (kind, rest) = bytes.split_first().filter(|(kind, _)| **kind <= kind::STREAM)?;
-    first_value(*kind, rest).map(|(value, ..)| value)
+pub fn value(bytes: &[u8], bytes_max: u64) -> Result<Value, Unreadable> {
+    within(bytes, bytes_max, |source| {
+        let kind = source.input.byte().filter(|kind| *kind <= kind::STREAM)?;
+        value_of(kind, source)
+    })
+}
+
+/// Runs `read`, and stops it when what it has read takes about `bytes_max` of memory.
+fn within<T>(
+    bytes: &[u8],
+    bytes_max: u64,
+    read: impl FnOnce(&mut Source) -> Option<T>,
+) -> Result<T, Unreadable> {
+    let mut source = Source { spare: Some(bytes_max), ..Source::new(bytes) };
+    read(&mut source).ok_or(if source.spare.is_some() { Unreadable::Value } else { Unreadable::Size })
 }
 
 /// Reads the name of a key in a database file. Also returns the bytes after it.
 pub fn name(bytes: &[u8]) -> Option<(Vec<u8>, &[u8])> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
+    let mut source = Source::new(bytes);
     Some((source.string()?, source.input.0))
 }
 
 /// Reads a value of this kind. Also returns the part that it has lost, if any, and the bytes after it.
 pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, Option<&'static str>, &[u8])> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
+    let mut source = Source::new(bytes);
+    Some((value_of(kind, &mut source)?, source.loss, source.input.0))
+}
+
+fn value_of(kind: u8, source: &mut Source) -> Option<Value> {
     let value = match kind {
         kind::STRING => Value::Bytes(source.string()?.into()),
         kind::LIST => Value::List(source.many(|source| source.blob())?),
@@ -71,16 +91,17 @@ pub fn first_value(kind: u8, bytes: &[u8]) -> Option<(Value, Option<&'static str
         _ => return None,
     };
     // Redis never stores an empty collection, so such a value is invalid.
-    (!value.is_empty()).then_some((value, source.loss, source.input.0))
+    (!value.is_empty()).then_some(value)
 }
 
-pub fn libraries(bytes: &[u8]) -> Option<Vec<Vec<u8>>> {
-    let mut source = Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, loss: None };
-    let mut codes = Vec::new();
-    while let Some(kind) = source.input.byte() {
-        codes.push(source.string().filter(|_| kind == kind::FUNCTIONS)?);
-    }
-    Some(codes)
+pub fn libraries(bytes: &[u8], bytes_max: u64) -> Result<Vec<Vec<u8>>, Unreadable> {
+    within(bytes, bytes_max, |source| {
+        let mut codes = Vec::new();
+        while let Some(kind) = source.input.byte() {
+            codes.push(source.string().filter(|_| kind == kind::FUNCTIONS)?);
+        }
+        Some(codes)
+    })
 }
 
 /// Builds a set. A duplicate member is an error.
@@ -141,6 +162,10 @@ fn packed_sorted(packed: Packed) -> Option<Value> {
 }
 
 impl Source<'_> {
+    fn new(bytes: &[u8]) -> Source<'_> {
+        Source { input: Input(bytes), room: EXPANDED_BYTES_MAX, spare: Some(u64::MAX), loss: None }
+    }
+
     fn length_or_special(&mut self) -> Option<Length> {
         let head = self.input.byte()?;
         let low = head & 0x3f;
@@ -175,13 +200,20 @@ impl Source<'_> {
             Length::Special(3) => {
                 let (compressed, length) = (self.size()?, self.size()?);
                 self.room = self.room.checked_sub(length)?;
+                self.charge(length)?;
                 decompress(Input(self.input.take(compressed)?), length)
             }
             Length::Special(_) => None,
         }
     }
 
+    fn charge(&mut self, bytes: usize) -> Option<()> {
+        self.spare = self.spare?.checked_sub(bytes as u64);
+        self.spare.map(drop)
+    }
+
     fn blob(&mut self) -> Option<Blob> {
+        self.charge(ELEMENT_BYTES)?;
         self.string().map(Vec::into_boxed_slice)
     }
 
@@ -197,12 +229,13 @@ impl Source<'_> {
         let mut list = VecDeque::new();
         for _ in 0..self.length()? {
             let is_plain = kind == kind::LIST_LISTPACKS && self.length()? == 1;
-            let node = self.string()?;
+            let (node, before) = (self.string()?, list.len());
             match kind {
                 _ if is_plain => list.push_back(node.into()),
                 kind::LIST_LISTPACKS => list.append(&mut items(Packed::listpack(&node)?)?),
                 _ => list.append(&mut items(Packed::ziplist(&node)?)?),
             }
+            self.charge((list.len() - before) * ELEMENT_BYTES)?;
         }
         Some(list)
     }
@@ -279,7 +312,7 @@ impl Source<'_> {
     fn stream(&mut self, kind: u8) -> Option<Stream> {
         let (mut entries, mut newest) = (Entries::default(), Id::default());
         for _ in 0..self.length()? {
-            let first = Source { input: Input(&self.string()?), room: 0, loss: None }.raw_id()?;
+            let first = Source::new(&self.string()?).raw_id()?;
             let node = self.string()?;
             self.entries(first, Packed::listpack(&node)?, &mut entries, &mut newest)?;
         }

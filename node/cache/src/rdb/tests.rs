@@ -32,7 +32,19 @@ fn the_checksum_is_that_of_jones() {
 
 #[test]
 fn real_values_are_understood() {
-    assert!(REAL.iter().all(|bytes| read::value(bytes).is_some()));
+    assert!(REAL.iter().all(|bytes| read::value(bytes, u64::MAX).is_ok()));
+}
+
+#[test]
+fn a_small_dump_of_a_large_value_is_not_expanded() {
+    // A compressed string that claims 512 MiB. Its data is never looked at.
+    let string = seal(b"\x00\xc3\x02\x80\x20\x00\x00\x00\x00x".to_vec());
+    assert_eq!(restore(&string, 1 << 20).err(), Some(Unreadable::Size));
+    assert_eq!(restore(&string, 1 << 30).err(), Some(Unreadable::Value));
+
+    let list = dump(&Value::List(vec![Blob::default(); 10_000].into()));
+    assert_eq!(restore(&list, 2 * list.len() as u64).err(), Some(Unreadable::Size));
+    assert!(restore(&list, 1 << 20).is_ok());
 }
 
 fn encoded(value: &Value) -> Vec<u8> {
@@ -71,7 +83,7 @@ fn value() -> impl Strategy<Value = Value> {
 proptest! {
     #[test]
     fn a_dump_comes_back(value in value()) {
-        let back = restore(&dump(&value)).expect("it was just made");
+        let back = restore(&dump(&value), u64::MAX).expect("it was just made");
         prop_assert_eq!(encoded(&back), encoded(&value));
     }
 
@@ -91,8 +103,8 @@ proptest! {
         if cut {
             bytes.truncate(length.index(bytes.len()));
         }
-        if let Some(value) = read::value(&bytes) {
-            let back = read::value(&write::value(&value)).expect("it was just written");
+        if let Ok(value) = read::value(&bytes, u64::MAX) {
+            let back = read::value(&write::value(&value), u64::MAX).expect("it was just written");
             prop_assert_eq!(encoded(&back), encoded(&value));
         }
     }

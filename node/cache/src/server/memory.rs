@@ -45,10 +45,14 @@ impl Server {
         (self.budget.allowance() / 2).max(self.budget.modest_bytes())
     }
 
-    /// Refuses a change of so many bytes if this node or a replica could not hold it.
+    /// The largest change that this node and each replica could hold now.
+    pub(crate) fn change_bytes_max(&self) -> u64 {
+        let here = self.budget.allowance() / CHANGE_COPIES;
+        here.min(self.budget.part(CHANGE_PARTS)).max(self.budget.modest_bytes())
+    }
+
     pub(crate) fn admit_change(&self, bytes: u64) -> Done {
-        let is_modest = bytes <= self.budget.modest_bytes();
-        if is_modest || bytes <= self.budget.part(CHANGE_PARTS) && self.budget.admits(bytes * CHANGE_COPIES) {
+        if bytes <= self.budget.modest_bytes() || bytes <= self.change_bytes_max() {
             return Ok(());
         }
         Err(self.no_memory("The change", "Write less at once"))

@@ -8,7 +8,7 @@ use super::accept::Door;
 use super::cache::api::CacheApi;
 use super::files::api::FilesApi;
 use super::login::Users;
-use super::{Shared, translate};
+use super::{Shared, messages, translate};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::node;
@@ -25,7 +25,8 @@ use std::task::{Context, Poll};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::JoinSet;
 use tokio_stream::Stream;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::service::LayerExt;
+use tonic::{Code, Request, Response, Status, Streaming};
 
 /// Largest number of sessions in one stream.
 const SESSIONS_MAX: usize = 4096;
@@ -51,11 +52,12 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let cache = CacheApi { doors: shared.doors.clone(), users: Users::new(&shared.config.sql.users) };
     let cache = CacheServer::new(cache).max_decoding_message_size(host.grpc_message_bytes_max);
     let door = door.for_known(host.sql_login_timeout);
-    node::serve_routes(
-        node::server(host, None).add_service(client).add_service(files).add_service(cache),
-        door,
-        tasks,
-    );
+    let admitted = messages::within(&shared.doors.budget);
+    let routes = node::server(host, None)
+        .add_service(admitted.named_layer(client))
+        .add_service(admitted.named_layer(files))
+        .add_service(admitted.named_layer(cache));
+    node::serve_routes(routes, door, tasks);
 }
 
 /// Serves `plait.client.v1.Client`.
@@ -117,6 +119,8 @@ struct State {
     gone: bool,
     /// True while the reader waits for an answer to be sent.
     reader_waits: bool,
+    /// Why the last message was not read. The client is told after the answers to the others.
+    refusal: Option<Status>,
 }
 
 struct Session {
@@ -186,6 +190,10 @@ impl Reader {
                     }
                 }
                 Ok(None) => break,
+                Err(refusal) if refusal.code() == Code::ResourceExhausted => {
+                    self.shared.state().refusal = Some(refusal);
+                    break;
+                }
                 // The connection is gone or sent an invalid message, so nobody waits for an answer.
                 Err(_) => {
                     self.shared.state().gone = true;
@@ -306,7 +314,7 @@ impl Stream for Replies {
         loop {
             let answer = match self.answers.poll_recv(cx) {
                 Poll::Ready(Some(answer)) => answer,
-                Poll::Ready(None) => return Poll::Ready(None),
+                Poll::Ready(None) => return Poll::Ready(self.shared.state().refusal.take().map(Err)),
                 Poll::Pending => return Poll::Pending,
             };
             match answer {

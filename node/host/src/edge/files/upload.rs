@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::server::NamedService;
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming};
 use tower::Service;
 
 /// Size of the pieces in which file content is transferred: in gRPC messages, to the log and to other nodes.
@@ -63,6 +63,7 @@ impl http_body::Body for WholeBody {
         Poll::Ready(match ready!(Pin::new(&mut self.0).poll_frame(cx)) {
             Some(Ok(frame)) => Some(Ok(frame)),
             None if self.0.is_end_stream() => None,
+            Some(Err(refusal)) if refusal.code() == Code::ResourceExhausted => Some(Err(refusal)),
             None | Some(Err(_)) => Some(Err(cut_short())),
         })
     }
