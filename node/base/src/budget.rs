@@ -13,6 +13,9 @@ const PROGRAM_BYTES: u64 = 64 << 20;
 /// The part of it that is an allocated block.
 const MOUNT_BYTES: u64 = 16 << 20;
 
+/// Memory that a busy node needs for its log, its queues and its checkpoints, however small its data is.
+const WORKING_BYTES: u64 = 48 << 20;
+
 /// The share of rows, cache keys and file names together. A node that receives a snapshot holds them twice.
 const DATA_PERCENT: u64 = 45;
 const CACHE_PERCENT: u64 = 16;
@@ -119,6 +122,11 @@ impl Budget {
         self.0.as_ref().map_or(u64::MAX, |account| account.lowest.load(Relaxed) / parts)
     }
 
+    /// A share of the data, in percent of what the program and its work leave of the cluster's lowest budget.
+    fn share(&self, share: u64) -> u64 {
+        percent(self.part(1).saturating_sub(WORKING_BYTES).max(self.part(2)), share)
+    }
+
     /// The memory that this node offers to the rows of SQL.
     pub fn rows_bytes_max(&self) -> u64 {
         let Some(account) = &self.0 else { return u64::MAX };
@@ -127,8 +135,8 @@ impl Budget {
             setting => setting.min(self.cache_bytes_max()),
         };
 
-        let rest = percent(self.part(1), DATA_PERCENT - FILES_PERCENT).saturating_sub(cache);
-        rest.max(percent(self.part(1), ROWS_PERCENT_MIN)) >> 20 << 20
+        let rest = self.share(DATA_PERCENT - FILES_PERCENT).saturating_sub(cache);
+        rest.max(self.share(ROWS_PERCENT_MIN)) >> 20 << 20
     }
 
     /// The most memory for the cache's keys, whatever `maxmemory` says.
@@ -136,12 +144,12 @@ impl Budget {
         let Some(account) = &self.0 else { return u64::MAX };
         let chosen = Some(account.cache_setting).filter(|setting| *setting > USUAL_CACHE_BYTES);
         let chosen = chosen.unwrap_or(0).min(percent(self.part(1), CHOSEN_CACHE_PERCENT));
-        percent(self.part(1), CACHE_PERCENT).max(chosen)
+        self.share(CACHE_PERCENT).max(chosen)
     }
 
     /// The most memory for the names, attributes and extents of the files.
     pub fn files_bytes_max(&self) -> u64 {
-        if self.0.is_some() { percent(self.part(1), FILES_PERCENT) } else { u64::MAX }
+        if self.0.is_some() { self.share(FILES_PERCENT) } else { u64::MAX }
     }
 
     /// The memory that a request may hold at any time.
@@ -215,14 +223,14 @@ mod tests {
 
     #[test]
     fn the_rows_get_what_the_cache_leaves() {
-        assert_eq!(shares(&budget(300, 1024)), [54, 37, 14]);
-        assert_eq!(shares(&budget(300, 4)), [88, 37, 14]);
-        assert_eq!(shares(&budget(8192, 1024)), [2145, 1300, 487]);
-        assert_eq!(shares(&budget(8192, 2048)), [1121, 2048, 487]);
+        assert_eq!(shares(&budget(300, 1024)), [43, 30, 11]);
+        assert_eq!(shares(&budget(300, 4)), [69, 30, 11]);
+        assert_eq!(shares(&budget(8192, 1024)), [2127, 1292, 484]);
+        assert_eq!(shares(&budget(8192, 2048)), [1103, 2048, 484]);
 
         let larger = budget(8192, 1024);
         larger.follow(Some(300 << 20), 0);
-        assert_eq!(shares(&larger)[1..], [37, 14]);
+        assert_eq!(shares(&larger)[1..], [30, 11]);
     }
 
     #[test]

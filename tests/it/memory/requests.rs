@@ -1,6 +1,6 @@
 //! One greedy client at a time: what it is told, and what the others keep.
 
-use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, up_within};
+use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, fill, up_within};
 use plait_client::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
@@ -16,9 +16,14 @@ fn with_wide_rows(test: &str) -> Cluster {
 
     let mut client = Raw::open(&cluster, 1);
     client.ok("CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0, body TEXT)");
-    client.ok("INSERT INTO t (body) WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000) \
-        SELECT REPEAT('x', 10000) FROM n");
+    client.ok(&thousand_rows(10_000));
     cluster
+}
+
+/// An INSERT into `t` of rows with so many bytes.
+fn thousand_rows(bytes: u32) -> String {
+    let numbers = "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)";
+    format!("INSERT INTO t (body) {numbers} SELECT REPEAT('x', {bytes}) FROM n")
 }
 
 fn assert_refused(told: Told, code: u16) {
@@ -109,6 +114,35 @@ fn the_cache_keeps_to_its_share_and_the_cluster_starts_again() {
     up_within(&cluster, SMALL_KIB).ok();
     assert_eq!(count(&cluster, "0"), kept);
     cluster.shell("plait cache FLUSHDB && plait cache SET a b && plait sql -e 'DELETE FROM t'").ok();
+}
+
+/// The node holds its old state until the new one is complete.
+#[test]
+fn a_node_whose_shares_are_full_receives_a_snapshot() {
+    const FILL_FILES: &str = "eval \"$(plait env)\" && cd $PLAIT_FILES/n1/var && python3 -c \"import os
+for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'user.a', bytes(30000))\"";
+    let cluster = Cluster::new("memory-snapshot");
+    up_within(&cluster, SMALL_KIB).ok();
+    let is_mounted = cluster.shell("eval \"$(plait env)\" && mountpoint $PLAIT_FILES/n1").code == Some(0);
+    if !need::met("fuse", is_mounted, "can't be used here") || !need::program("python3") {
+        return;
+    }
+
+    cluster.plait(&["sql", "-e", "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT)"]).ok();
+    fill(&cluster, &thousand_rows(2000));
+    assert_eq!(set_values(&cluster, "1", 35), None);
+    assert!(cluster.shell(FILL_FILES).err.contains("No space left"));
+
+    let follower = if cluster.leader() == 3 { "n2" } else { "n3" };
+    cluster.plait(&["pause", follower]).ok();
+    assert_eq!(set_values(&cluster, "1", 150), None);
+    cluster.plait(&["resume", follower]).ok();
+    wait::until("it has the snapshot", LIMIT, || {
+        assert_no_node_has_ended(&cluster);
+        let events = cluster.plait(&["events", "-n", "1000"]).ok().out;
+        if events.contains("snapshot_installed") { Ok(()) } else { Err(events) }
+    });
+    assert_no_node_has_ended(&cluster);
 }
 
 #[test]
