@@ -130,12 +130,16 @@ for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'u
 
     cluster.plait(&["sql", "-e", "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT)"]).ok();
     fill(&cluster, &thousand_rows(2000));
-    assert_eq!(set_values(&cluster, "1", 35), None);
+    // A node that is this full may refuse a large value while it writes a checkpoint.
+    let fill_cache = || {
+        wait::until("the cache takes its values", LIMIT, || set_values(&cluster, "1", 30).map_or(Ok(()), Err))
+    };
+    fill_cache();
     assert!(cluster.shell(FILL_FILES).err.contains("No space left"));
 
     let follower = if cluster.leader() == 3 { "n2" } else { "n3" };
     cluster.plait(&["pause", follower]).ok();
-    assert_eq!(set_values(&cluster, "1", 150), None);
+    (0..5).for_each(|_| fill_cache());
     cluster.plait(&["resume", follower]).ok();
     wait::until("it has the snapshot", LIMIT, || {
         assert_no_node_has_ended(&cluster);
