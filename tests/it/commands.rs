@@ -1,4 +1,4 @@
-//! Checks that docs/commands.md says what the programs' help says. `PLAIT_GOLDEN=write` rewrites the page.
+//! Checks that docs/reference/commands.md says what the programs' help says. `PLAIT_GOLDEN=write` rewrites the page.
 
 use plait_tests::cluster::{binary, run};
 use plait_tests::tree::root;
@@ -56,7 +56,7 @@ fn describe(words: &[&str], page: &mut String) {
 
 #[test]
 fn the_reference_is_up_to_date() {
-    let (mut page, path) = (HEAD.to_owned(), root().join("docs/commands.md"));
+    let (mut page, path) = (HEAD.to_owned(), root().join("docs/reference/commands.md"));
     describe(&[], &mut page);
     assert!(page.contains("## plait backup restore\n") && page.contains("## plait chaos hunt\n"), "{page}");
     if std::env::var_os("PLAIT_GOLDEN").is_some_and(|mode| mode == "write") {
@@ -65,6 +65,9 @@ fn the_reference_is_up_to_date() {
     if std::fs::read_to_string(&path).ok().as_ref() != Some(&page) {
         let fresh = std::env::temp_dir().join("plait-commands.md");
         std::fs::write(&fresh, page).expect("a temporary file can be written");
-        panic!("docs/commands.md differs from {}; rewrite it with PLAIT_GOLDEN=write", fresh.display());
+        panic!(
+            "docs/reference/commands.md differs from {}; rewrite it with PLAIT_GOLDEN=write",
+            fresh.display()
+        );
     }
 }

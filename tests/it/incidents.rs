@@ -1,4 +1,4 @@
-//! Runs each block of `docs/incidents.md` as it is typed, and compares the outcomes with what the page says.
+//! Runs each block of `docs/guides/incidents.md` as it is typed, and compares the outcomes with what the page says.
 
 use plait_tests::cluster::Cluster;
 use plait_tests::{need, tree};
@@ -43,7 +43,7 @@ impl Drop for Drill {
 
 fn rehearse(is_real: bool) {
     let drill = Drill(Cluster::new("incidents"));
-    let page = std::fs::read_to_string(tree::root().join("docs/incidents.md")).expect("the page");
+    let page = std::fs::read_to_string(tree::root().join("docs/guides/incidents.md")).expect("the page");
     let sections: Vec<&str> = page.trim_start_matches("# ").split("\n## ").collect();
     assert_eq!(sections.len(), SECTIONS.len(), "each section has its outcomes here");
 

@@ -166,7 +166,7 @@ fn follow(test: &str, page: &str, heading: &str) {
 
 #[test]
 fn the_example_of_a_reading() {
-    follow("readme-6", "docs/readings.md", "An example");
+    follow("readme-6", "docs/reference/readings.md", "An example");
 }
 
 #[test]
@@ -189,17 +189,17 @@ fn the_path_of_a_learner() {
 #[test]
 fn the_path_of_a_site() {
     if plait_tests::need::site() {
-        follow("readme-5", "docs/your-application.md", "Run a whole site");
+        follow("readme-5", "docs/guides/your-application.md", "Run a whole site");
     }
 }
 
 #[test]
 fn the_path_of_an_application() {
-    follow("readme-2", "docs/your-application.md", "Ask what happens to your application");
+    follow("readme-2", "docs/guides/your-application.md", "Ask what happens to your application");
 }
 
 #[test]
 #[ignore = "long"]
 fn the_path_of_a_consistency_claim() {
-    follow("readme-3", "docs/simulator.md", "Test a consistency claim");
+    follow("readme-3", "docs/guides/simulator.md", "Test a consistency claim");
 }

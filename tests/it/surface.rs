@@ -3,7 +3,7 @@
 //! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
 //! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, and the items of its client library.
 //! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
-//! docs/upgrading.md says how the list of a release is written.
+//! docs/guides/upgrading.md says how the list of a release is written.
 
 mod stories;
 
@@ -26,7 +26,7 @@ type Surface = BTreeSet<String>;
 const LIMIT: Duration = Duration::from_secs(300);
 const RELEASES: [&str; 4] = ["1ae9333", "f661f95", "5a30c59", "33cc512"];
 
-/// Beginnings of the lines that are gone on purpose. docs/upgrading.md says what replaces them.
+/// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
 const GONE: [&str; 4] = [
     // Access without a login.
     "library client pub fn new(nodes: &[SocketAddr]) ",
@@ -339,7 +339,7 @@ fn each_line_of_each_release_is_checked_by_some_test() {
 #[test]
 fn each_command_is_in_a_story() {
     let reference =
-        std::fs::read_to_string(root().join("docs/commands.md")).expect("the page is in the tree");
+        std::fs::read_to_string(root().join("docs/reference/commands.md")).expect("the page is in the tree");
     let names = reference
         .lines()
         .filter(|line| line.starts_with("##"))

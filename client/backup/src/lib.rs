@@ -1,4 +1,4 @@
-//! Backups of a cluster: making, listing, thinning out, verifying and restoring them. See docs/backups.md.
+//! Backups of a cluster: making, listing, thinning out, verifying and restoring them. See docs/guides/backups.md.
 //!
 //! `plait-node backup` turns a node's state into a directory and back. restic stores that directory, encrypted and
 //! without repeating what earlier backups have. This crate runs both, and prints nothing.

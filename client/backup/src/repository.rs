@@ -312,7 +312,7 @@ impl Repository {
             }
             Cause::Damage => (
                 Code::Invalid,
-                "the repository may be damaged: try another backup, and see docs/backups.md".into(),
+                "the repository may be damaged: try another backup, and see docs/guides/backups.md".into(),
             ),
             Cause::Unknown => {
                 (Code::Invalid, "try again; `restic check` tells whether the repository is sound".into())

@@ -1,4 +1,4 @@
-//! The HTTP routes of the console. docs/console.md lists them.
+//! The HTTP routes of the console. docs/guides/console.md lists them.
 
 use crate::feed::Cursor;
 use crate::guard::parameter;
@@ -80,7 +80,8 @@ pub fn answer(result: Res<Value>) -> Response {
 
 pub fn read<T: DeserializeOwned>(body: &Bytes) -> Res<T> {
     serde_json::from_slice(body).map_err(|e| {
-        Fail::usage("the request has no meaning", e.to_string()).next("docs/console.md lists the routes")
+        Fail::usage("the request has no meaning", e.to_string())
+            .next("docs/guides/console.md lists the routes")
     })
 }
 

@@ -30,7 +30,7 @@ pub async fn check(path: &Path, accounts: &[Account; 3]) -> Res<PathBuf> {
         tokio::time::timeout(ANSWER_MAX, ran).await.map_err(|_| refusal("it does not answer".to_owned()))?;
     let known: Value =
         serde_json::from_slice(&ran.map_err(|e| refusal(e.to_string()))?.stdout).unwrap_or_default();
-    let at_once = "stop the cluster, and start it with that release: docs/upgrading.md";
+    let at_once = "stop the cluster, and start it with that release: docs/guides/upgrading.md";
     for (at, what) in ["format", "protocol", "rules"].into_iter().enumerate() {
         let Ok([oldest, newest]) = serde_json::from_value::<[u64; 2]>(known[what].clone()) else {
             return Err(refusal(

@@ -86,7 +86,7 @@ fn entries(dir: &Path) -> Res<Vec<PathBuf>> {
 
 fn unreadable(path: &Path, why: String) -> Fail {
     Fail::usage(format!("{} can't be read as a lab", path.display()), why)
-        .next("docs/labs.md describes a lab's folder")
+        .next("docs/learn/labs.md describes a lab's folder")
 }
 
 /// Reads a folder. The lab's id is `id`, or else the folder's name. Folders inside it are ignored.
@@ -123,7 +123,7 @@ pub fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab>
             format!("the lab '{id}' can't be used"),
             format!("{}, line {line}: {why}", dir.join(file).display()),
         )
-        .next("correct that line; docs/labs.md describes the format")
+        .next("correct that line; docs/learn/labs.md describes the format")
     };
     let text = |file: &str| match files.get(file) {
         None => Err(unreadable(dir, format!("it has no {file}"))),

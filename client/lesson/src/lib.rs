@@ -1,4 +1,4 @@
-//! Labs as text and data (docs/labs.md), for a real cluster and for the playground.
+//! Labs as text and data (docs/learn/labs.md), for a real cluster and for the playground.
 //!
 //! `folder` reads a lab, and `lab` and `rules` say what it may contain. `facts` judges its checks, `record` is its
 //! result, and `markup` lays out its introduction. Nothing here runs a step.

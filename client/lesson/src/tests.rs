@@ -126,7 +126,7 @@ fn a_report_keeps_a_learners_text_as_text() {
 
 #[test]
 fn the_example_of_the_manual_is_a_lab() {
-    let page = include_str!("../../../docs/labs.md");
+    let page = include_str!("../../../docs/learn/labs.md");
     let example = page.split("```toml").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     assert_eq!(parse(example.as_bytes()).map(|lab| lab.plan.checks.len()), Ok(1));
 }

@@ -58,7 +58,8 @@ pub enum Command {
 }
 
 pub fn wrong(why: impl Into<String>) -> Fail {
-    Fail::usage("the playground can't run this command", why).next("docs/playground.md lists its commands")
+    Fail::usage("the playground can't run this command", why)
+        .next("docs/learn/playground.md lists its commands")
 }
 
 pub fn slot(name: plait_words::slot::Slot) -> Slot {

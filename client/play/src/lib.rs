@@ -1,4 +1,4 @@
-//! The playground: a simulated cluster that a person drives, one message at a time (docs/playground.md).
+//! The playground: a simulated cluster that a person drives, one message at a time (docs/learn/playground.md).
 //!
 //! A [`Playground`] takes a request, which names a whole `run` and a moment of it, and returns a `frame`. `game` steps the
 //! world to that moment, and starts a task for each action on the way. A task is an async function on the simulated

@@ -1,4 +1,4 @@
-//! The contents of a backup, as a directory of SQL, a database file of Redis, and plain files (docs/backups.md).
+//! The contents of a backup, as a directory of SQL, a database file of Redis, and plain files (docs/guides/backups.md).
 //!
 //! `plait-node backup dump` fetches the pinned state of a running node (`source`), and writes it. `load` runs the contents
 //! on empty services, and writes them as the first checkpoint of three new nodes. Both work in a process of their own, so a

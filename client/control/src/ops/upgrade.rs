@@ -1,7 +1,7 @@
 //! The part of `plait up` that meets data of an older release.
 //!
 //! `plait-node upgrade` knows the disk formats, and does the work. This module decides when it runs, and tells the
-//! user. See docs/upgrading.md.
+//! user. See docs/guides/upgrading.md.
 
 use crate::cluster;
 use crate::context::Context;

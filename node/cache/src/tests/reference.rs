@@ -1,4 +1,4 @@
-//! Generates `docs/cache-commands.md` from the table of commands, and checks that the page is up to date.
+//! Generates `docs/reference/cache-commands.md` from the table of commands, and checks that the page is up to date.
 
 use crate::{catalog, table};
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ fn the_reference_page_lists_all_commands() {
         lines.sort();
         page += &format!("\n## {group}\n\n| command | what it does |\n|---|---|\n{}", lines.concat());
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/cache-commands.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/cache-commands.md");
     if std::env::var("PLAIT_GOLDEN").is_ok_and(|what| what == "write") {
         std::fs::write(path, &page).expect("it can be written");
     }
