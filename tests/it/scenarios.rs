@@ -1,4 +1,4 @@
-//! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/internals/scenarios.md).
+//! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/learn/galera-side-by-side.md).
 //! Tests that need only three connections are in `clients/scenarios.py`. The tests here stop, freeze or
 //! replace processes.
 

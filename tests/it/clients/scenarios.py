@@ -1,5 +1,5 @@
 # What Galera's own test suites do with two and three nodes, said again with three connections and judged more strictly
-# (docs/internals/scenarios.md has an overview). Each function is a scenario; its docstring names the test upstream and says what
+# (docs/learn/galera-side-by-side.md has an overview). Each function is a scenario; its docstring names the test upstream and says what
 # must happen. The tables that it leaves are compared on the three nodes, then dropped. nodes.py stands above.
 
 

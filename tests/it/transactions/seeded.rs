@@ -1,6 +1,6 @@
 //! Random turns of two or three sessions, at each isolation level, with `innodb_snapshot_isolation` on and off.
 //!
-//! A round ends at its first difference, which must be of a kind that docs/reference/mysql.md explains.
+//! A round ends at its first difference, which must be of a kind that docs/reference/transactions.md explains.
 
 use super::stage::{Answers, Stage};
 use plait_base::Draws;
