@@ -26,8 +26,12 @@ cluster *words: build-cluster
 playground:
     ./client/play/site
 
-# Pack the programs, the playground, manual pages, completions and licences into an archive and a .deb in target/dist
-dist: build playground
+# Build the manual as web pages with a search, in target/playground/manual; installs mdBook below target/
+manual:
+    ./client/programs/manual
+
+# Pack the programs, the playground, the manual, the labs, completions and licences into an archive and a .deb in target/dist
+dist: build playground manual
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
 # Check the simulator and real clusters; `just test features` checks each feature, and `just test fmt real` runs only these steps

@@ -1,9 +1,10 @@
 //! Tests the ways to get and to start the programs: the recipes of `just`, the archive and the package. Also tests
 //! what Plait says about other programs that are too old.
 
+use crate::tidy::links;
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::need;
-use plait_tests::tree::root;
+use plait_tests::tree::{root, sources};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -54,6 +55,7 @@ fn check_package(cluster: &Cluster, package: &str) {
         "share/bash-completion/completions/plait",
         "share/zsh/vendor-completions/_plait",
         "share/doc/plait-testbed/copyright",
+        "share/doc/plait/docs/README.md",
     ] {
         assert!(contents.contains(&format!(" ./usr/{file}\n")), "{file}");
     }
@@ -71,6 +73,29 @@ fn check_package(cluster: &Cluster, package: &str) {
     let recommended = ask(&["--field", "Recommends"]);
     for package in needed.lines().flat_map(str::split_whitespace) {
         assert!(recommended.trim().split(", ").any(|it| it == package), "{package} is not recommended");
+    }
+}
+
+/// Checks that the archive has each page and each file of the labs, and that no link or message leads out of it.
+fn check_manual(share: &Path) {
+    let manual = share.join("doc/plait");
+    let mut missing = links::missing_pages(&manual);
+
+    for source in sources() {
+        if source.path.starts_with("labs/") {
+            if !share.join("plait").join(&source.path).exists() {
+                missing.push(source.path);
+            }
+        } else if source.path.ends_with(".md")
+            && (source.path.starts_with("docs/") || !source.path.contains('/'))
+        {
+            missing.extend(links::broken_links(&manual.join(&source.path)));
+        }
+    }
+    assert!(missing.is_empty(), "the archive lacks {missing:#?}");
+
+    if binary("plait").with_file_name("../playground/manual/index.html").exists() {
+        assert!(share.join("plait/playground/manual/index.html").exists());
     }
 }
 
@@ -142,6 +167,7 @@ fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
     if binary("plait").with_file_name("../playground/plait.wasm").exists() {
         assert!(read("plait/playground/index.html").contains("Plait playground"));
     }
+    check_manual(&top.join("share"));
     let listed = read("licenses/plait/DEPENDENCIES");
     assert!(
         ["raft-", "sled-", "tokio-"].iter().all(|name| listed.lines().any(|line| line.starts_with(name)))

@@ -3,7 +3,7 @@
 //! A line that begins with `$` is typed into a shell. The lines below it must appear in the output in the
 //! same order, possibly with other lines in between (`matching` compares them). A comment `<!-- varies: 702 1217 -->` in
 //! the section names the numbers that differ from run to run. A command must end with exit code 0, or with the one that its
-//! comment names, as in `# exit code 1`. Each command runs exactly as printed. If the output shown before it suggests the
+//! comment names, as in `# exit code 1`. Each command runs as printed, on the test's own ports. If the output shown before it suggests the
 //! command, the real output must suggest the very same one.
 
 mod matching;
@@ -133,6 +133,11 @@ fn with_ports_from(base: u16, text: &str) -> String {
     text.replace("127.0.0.1:133", &format!("127.0.0.1:{}", base / 100))
 }
 
+/// `plait compare` ignores `PLAIT_PORT_BASE`, and could choose the ports that another test is about to use.
+fn within_ports_from(base: u16, command: &str) -> String {
+    command.replace("plait compare ", &format!("plait compare --port-base {base} "))
+}
+
 fn follow(test: &str, page: &str, heading: &str) {
     let readme = std::fs::read_to_string(root().join(page)).expect("the page is in the tree");
     let cluster = Cluster::new(test);
@@ -147,7 +152,11 @@ fn follow(test: &str, page: &str, heading: &str) {
             "`{}` is not what the output suggests: {before:#?}",
             step.command
         );
-        let (exit_code, output) = shell.run(&step.command);
+        let (exit_code, output) = shell.run(&within_ports_from(cluster.base, &step.command));
+        let lacks_real_services = exit_code == 5 && step.command.contains("--real");
+        if !plait_tests::need::met("real", !lacks_real_services, &format!("can't run here: {output:?}")) {
+            return;
+        }
         assert_eq!(exit_code, step.exit_code, "the exit code of `{}`: {output:#?}", step.command);
 
         let mut rest = output.iter();
@@ -179,6 +188,12 @@ fn the_path_of_a_sweep() {
     if plait_tests::need::program("mariadb") {
         follow("readme-7", "README.md", "Find a bug in your checkout");
     }
+}
+
+#[test]
+#[ignore = "long"]
+fn the_path_of_a_comparison() {
+    follow("readme-8", "README.md", "Compare with the real Galera");
 }
 
 #[test]

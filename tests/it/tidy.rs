@@ -2,6 +2,8 @@
 //!
 //! Each test is named after its rule. If it fails, it lists every line that breaks the rule.
 
+pub mod links;
+
 use plait_tests::tree::{Source, root, sources};
 use std::collections::BTreeSet;
 
@@ -65,6 +67,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-load",
             "plait-replica",
             "plait-sql",
+            "plait-store",
             "plait-story",
             "plait-wire",
             "plait-words",
@@ -587,24 +590,4 @@ fn licence_expressions_are_read_right() {
     for bad in ["GPL-2.0", "MIT AND GPL-2.0", "(MIT AND GPL-3.0) OR AGPL-3.0", "none stated", "", "(MIT"] {
         assert!(!is_accepted(bad, &accepted), "{bad}");
     }
-}
-
-/// All file links in documents must point to existing files.
-#[test]
-fn documents_point_to_files_that_exist() {
-    let sources = sources();
-    let mut found = Vec::new();
-    for source in sources.iter().filter(|s| s.path.ends_with(".md")) {
-        let dir = root().join(&source.path).parent().expect("a file has a directory").to_path_buf();
-        for (number, line) in source.lines() {
-            for (at, _) in line.match_indices("](") {
-                let target = line[at + 2..].split([')', '#']).next().unwrap_or_default();
-                let elsewhere = target.is_empty() || target.contains("://") || target.starts_with("mailto:");
-                if !elsewhere && !dir.join(target).exists() {
-                    found.push(format!("{}:{number}: {target}", source.path));
-                }
-            }
-        }
-    }
-    none("links in documents lead somewhere", found);
 }
