@@ -7,6 +7,7 @@
 mod bad;
 mod checkpoints;
 mod draw;
+pub mod fields;
 pub(crate) mod floods;
 mod names;
 mod recoveries;
@@ -523,13 +524,17 @@ impl FaultKind {
         match self {
             Partition { node } => format!("n{node} is cut off from the two others"),
             Cut { a, b } => format!("n{a} and n{b} no longer hear each other"),
-            OneWay { from, to } => format!("what n{from} sends to n{to} is lost"),
-            Clog { from, to } => format!("what n{from} sends to n{to} is stuck on the way"),
+            OneWay { from, to } => format!("messages from n{from} to n{to} are lost"),
+            Clog { from, to } => format!("messages from n{from} to n{to} are held back"),
             Slow { from, to, delay_us, jitter_us } => {
-                format!("n{from} to n{to} takes {} (up to {} more)", ms(delay_us), ms(jitter_us))
+                format!(
+                    "a message from n{from} to n{to} takes {} (up to {} more)",
+                    ms(delay_us),
+                    ms(jitter_us)
+                )
             }
             Throttle { from, to, bytes_per_s } => {
-                format!("n{from} to n{to} carries {bytes_per_s} bytes a second")
+                format!("the link from n{from} to n{to} carries {bytes_per_s} bytes a second")
             }
             Loss { per_mille } => format!("{per_mille} of 1,000 frames are lost"),
             Duplicate { per_mille, .. } => format!("{per_mille} of 1,000 frames arrive twice"),
@@ -541,7 +546,7 @@ impl FaultKind {
             Torn { node } => format!("n{node} will lose power while it writes, and writes are torn"),
             CrashOn { node, point, nth, kill } => {
                 let how = if *kill { "be killed" } else { "lose power" };
-                let nth = if *nth > 1 { format!(", the {nth}th time") } else { String::new() };
+                let nth = if *nth > 1 { format!(" (at occurrence {nth})") } else { String::new() };
                 format!("n{node} will {how} {}{nth}", point.say())
             }
             KillAll {} => "all three nodes are killed".to_owned(),
@@ -566,15 +571,13 @@ impl FaultKind {
                 format!("the directory of n{node} is copied, and the copy is put back after {age_ms} ms")
             }
             MarkedEnd { node } => {
-                format!(
-                    "a bit flips in the last record of n{node} that a mark says was on disk; it is restarted"
-                )
+                format!("a bit flips in the last synced record of n{node}, which is restarted")
             }
-            PackRot { restart: false } => "a bit flips in the contents of each node".to_owned(),
+            PackRot { restart: false } => "a bit flips in the shared files on each node".to_owned(),
             PackRot { restart: true } => {
-                "a bit flips in the contents of each node; all are restarted".to_owned()
+                "a bit flips in the shared files on each node; all are restarted".to_owned()
             }
-            PackSyncError { node } => format!("the next sync of the contents of n{node} fails"),
+            PackSyncError { node } => format!("the next sync of the shared files on n{node} fails"),
             Sleep {} => "all three nodes sleep".to_owned(),
             WipeNext { node } => format!("n{node} will be wiped as soon as all three nodes serve"),
             ForcedWipe { node, other } => {
@@ -592,20 +595,16 @@ impl FaultKind {
                 format!("one node after the other is {how} and started again")
             }
             BadEntry { node, ahead } => {
-                format!("n{node} is started as if the entry {ahead} ahead had ended its process twice")
+                format!(
+                    "n{node} is started as if a later entry ({ahead} after its commit index) had crashed it twice"
+                )
             }
             WallJump { node, by_us } => {
-                format!("the calendar of n{node} jumps by {:+.1} s", *by_us as f64 / 1e6)
+                format!("the calendar clock of n{node} jumps by {:+.1} s", *by_us as f64 / 1e6)
             }
         }
     }
 }
-
-/// Maximum length of a run, so that a typing error in a plan does not cost an hour.
-const SPAN_MS_MAX: u64 = 600_000;
-const CLIENTS_MAX: u32 = 256;
-/// Maximum transaction number. The ledger allocates an entry for every number up to the highest number used.
-const OPS_MAX: u64 = 1_000_000;
 
 impl Plan {
     pub fn parse(text: &str) -> Result<Plan, BadPlan> {
@@ -613,59 +612,6 @@ impl Plan {
         let plan: Plan = serde_json::from_str(text).or_else(|_| written::complete(text))?;
         plan.check()?;
         Ok(plan)
-    }
-
-    pub fn check(&self) -> Result<(), BadPlan> {
-        if self.schema != SCHEMA {
-            return Err(BadPlan::Schema(self.schema.clone()));
-        }
-        if self.span_ms > SPAN_MS_MAX {
-            return Err(BadPlan::Bound { what: "span_ms", got: self.span_ms, max: SPAN_MS_MAX });
-        }
-        for fault in &self.faults {
-            let slots = fault.kind.slots();
-            if let Some(slot) = slots.iter().find(|s| Slot::new(**s).is_none()) {
-                return Err(BadPlan::Slot { fault: fault.id, slot: *slot });
-            }
-            if slots.len() == 2 && slots[0] == slots[1] {
-                return Err(BadPlan::Slot { fault: fault.id, slot: slots[0] });
-            }
-            if self.single && slots.iter().any(|slot| *slot != 1) {
-                return Err(BadPlan::Single { fault: fault.id });
-            }
-            if fault.until_ms < fault.at_ms {
-                return Err(BadPlan::Times { fault: fault.id });
-            }
-            if let FaultKind::Throttle { bytes_per_s: 0, .. } = fault.kind {
-                return Err(BadPlan::Rate { fault: fault.id });
-            }
-        }
-        for load in &self.loads {
-            if !crate::workload::names().contains(&load.kind.as_str()) {
-                return Err(BadPlan::Load(load.kind.clone()));
-            }
-            if load.clients > CLIENTS_MAX {
-                return Err(BadPlan::Bound {
-                    what: "clients",
-                    got: load.clients.into(),
-                    max: CLIENTS_MAX.into(),
-                });
-            }
-        }
-        self.ops.iter().flatten().try_for_each(|op| self.check_op(op))
-    }
-
-    fn check_op(&self, op: &OpPlan) -> Result<(), BadPlan> {
-        let load = self.loads.iter().find(|load| load.kind == op.load);
-        let why = match load {
-            None => "the plan has no such workload",
-            Some(load) if op.client >= load.clients => "its workload has fewer clients",
-            Some(_) if Slot::new(op.node).is_none() => "nodes are 1, 2 and 3",
-            Some(_) if self.single && op.node != 1 => "the cluster has only node 1",
-            Some(_) if op.op > OPS_MAX => "its number is too high",
-            Some(_) => return Ok(()),
-        };
-        Err(BadPlan::Op { op: op.op, why })
     }
 
     /// True for the playground's own cluster, which runs for as long as somebody drives it.

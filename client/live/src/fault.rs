@@ -9,7 +9,7 @@ pub use plait_control::ops::fault::WORDS;
 use plait_control::ops::fault::{Fault as Real, Links, Target, word_of};
 use plait_control::slot::Slot;
 use plait_trial::schedule::Strike;
-use plait_world::plan::{Fault as WorldFault, FaultKind, Plan};
+use plait_world::plan::{BadPlan, Fault as WorldFault, FaultKind, Plan, fields};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::time::Duration;
@@ -280,11 +280,12 @@ fn kind(word: &str, draws: &mut Draws) -> Kind {
 /// Reads the faults of a plan, and its length in milliseconds.
 pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
     let no_plan = |why: String| {
-        Fail::usage(format!("{file} is no plan"), why)
+        Fail::usage(format!("{file} is not a valid plan"), why)
             .next("take one that `plait chaos run --seed N --print-plan` wrote, or a former run's plan.json")
     };
     let text = text.trim_start_matches('\u{feff}');
-    let value: Value = serde_json::from_str(text).map_err(|why| no_plan(why.to_string()))?;
+    let mut value: Value =
+        serde_json::from_str(text).map_err(|why| no_plan(format!("this is not JSON: {why}")))?;
     if value["schema"] != SCHEMA {
         let plan = Plan::parse(text).map_err(|why| no_plan(why.to_string()))?;
         let fault = |f: WorldFault| Fault {
@@ -295,12 +296,15 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
         };
         return Ok((plan.faults.into_iter().map(fault).collect(), plan.span_ms));
     }
-    let faults: Vec<Fault> =
-        serde_json::from_value(value["faults"].clone()).map_err(|why| no_plan(why.to_string()))?;
-    let span = value["span_ms"].as_u64().ok_or_else(|| no_plan("it has no span_ms".to_owned()))?;
-    if let Some(fault) = faults.iter().find(|fault| fault.until_ms < fault.at_ms) {
-        return Err(no_plan(format!("fault {} ends before it begins", fault.id)));
+
+    fields::number_nodes(&mut value["faults"]);
+    let saved: SavedPlan = fields::read(&value).map_err(no_plan)?;
+    let mut faults = Vec::new();
+    for (at, entry) in saved.faults.iter().enumerate() {
+        let bad = |why: String| no_plan(BadPlan::in_entry("faults", at, &why).to_string());
+        faults.push(read_fault(entry).map_err(bad)?);
     }
+
     for fault in &faults {
         if let Kind::Command { command } = &fault.kind {
             command.parse::<Real>().map_err(|fail| Fail {
@@ -309,7 +313,36 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
             })?;
         }
     }
-    Ok((faults, span))
+    Ok((faults, saved.span_ms))
+}
+
+/// The `plan.json` of a former run.
+#[derive(Deserialize)]
+struct SavedPlan {
+    span_ms: u64,
+    faults: Vec<Value>,
+}
+
+/// Reads one fault of a saved plan. The error names the field that is wrong.
+fn read_fault(entry: &Value) -> Result<Fault, String> {
+    if Kind::deserialize(entry).is_err() {
+        // An untagged enum does not say why none of its variants fits, so the one that was meant is read by itself.
+        match entry["kind"].as_str() {
+            None if !entry["command"].is_null() => {
+                return Err(fields::wrong("command", &entry["command"], "a command in quotes"));
+            }
+            Some("stop") => fields::read::<Process>(entry).map(drop)?,
+            Some(kind) if kind.ends_with("_node") => fields::read::<NodeLinks>(entry).map(drop)?,
+            _ => fields::read::<FaultKind>(entry).map(drop)?,
+        }
+    }
+
+    let fault: Fault = fields::read(entry)?;
+    if fault.until_ms < fault.at_ms {
+        let allowed = format!("at least `at_ms`, which is {}", fault.at_ms);
+        return Err(fields::wrong("until_ms", &entry["until_ms"], &allowed));
+    }
+    Ok(fault)
 }
 
 /// Splits the faults into two lists: faults that can be injected within `span`, and skipped faults with the

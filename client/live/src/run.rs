@@ -161,9 +161,11 @@ pub async fn run(ctx: &Context, options: &Options) -> Res<Vec<Judged>> {
 fn read_plan(faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<Duration>)> {
     let Faults::Plan(file) = faults else { return Ok((None, None)) };
     let name = file.display().to_string();
-    let text = std::fs::read_to_string(file).map_err(|why| {
-        Fail::usage(format!("{name} can't be read"), why.to_string()).next("name a plan.json")
-    })?;
+    let unreadable = |why: String| Fail::usage(format!("{name} can't be read"), why).next("name a plan.json");
+    let bytes = std::fs::read(file).map_err(|why| unreadable(why.to_string()))?;
+    let text = plait_control::text::decode(&bytes)
+        .map_err(|line| unreadable(format!("line {line} is not UTF-8")))?;
+
     let (faults, span_ms) = fault::read(&text, &name)?;
     Ok((Some(faults), Some(Duration::from_millis(span_ms.max(1)))))
 }

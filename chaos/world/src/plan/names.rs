@@ -1,7 +1,11 @@
 //! Lets a plan name its faults as the commands of `plait` do. The simulator's own names are finer, and stay valid.
 
+use super::fields::{self, Times};
 use super::{BadPlan, FaultKind};
 use serde_json::{Map, Value};
+
+/// The entries that end earlier faults.
+const ENDS: [&str; 3] = ["start", "resume", "heal"];
 
 /// The kinds that `heal` ends: faults of links and clocks, and a full or slow disk.
 const HEALED: &str = "partition cut one_way clog slow throttle loss duplicate reorder flip clock_rate wall_jump full slow_disk";
@@ -31,64 +35,105 @@ impl FaultKind {
     }
 }
 
-/// Rewrites the faults with the simulator's names. An entry `start`, `resume` or `heal` is removed, and gives its
-/// time to the earlier faults that it ends and that have no `until_ms`.
-pub(super) fn translate(entries: &mut Vec<Value>) -> Result<(), BadPlan> {
-    let mut faults: Vec<Value> = Vec::new();
-    for (at, mut entry) in std::mem::take(entries).into_iter().enumerate() {
-        let bad = |why: &str| BadPlan::Json(format!("fault {at}: {why}"));
+/// Rewrites the faults with the simulator's names, and returns each with its position among the entries. An entry
+/// `start`, `resume` or `heal` is removed, and gives its time to the earlier faults that it ends.
+pub(super) fn translate(entries: Vec<Value>) -> Result<Vec<(usize, Value)>, BadPlan> {
+    let mut faults = Vec::new();
+    for (at, mut entry) in entries.into_iter().enumerate() {
+        let bad = |why: String| BadPlan::in_entry("faults", at, &why);
         let word = entry["kind"].as_str().unwrap_or_default().to_owned();
-        if !["start", "resume", "heal"].contains(&word.as_str()) {
-            if let Value::Object(fields) = &mut entry {
-                rename(&word, fields).map_err(bad)?;
-            }
-            faults.push(entry);
+        if ENDS.contains(&word.as_str()) {
+            end(&word, &entry, &mut faults).map_err(bad)?;
             continue;
         }
-        let now = entry["at_ms"].as_u64().ok_or_else(|| bad("missing field `at_ms`"))?;
-        let ends = |fault: &&mut Value| {
-            let kind = fault["kind"].as_str().unwrap_or_default();
-            let is_open =
-                fault["until_ms"].is_null() && fault["at_ms"].as_u64().is_some_and(|began| began <= now);
-            let is_meant = entry["node"].is_null() || entry["node"] == fault["node"];
-            is_open
-                && is_meant
-                && match word.as_str() {
-                    "start" => ["kill", "crash", "kill_all", "power_off"].contains(&kind),
-                    "resume" => ["pause", "sleep"].contains(&kind),
-                    _ => HEALED.split(' ').any(|healed| healed == kind),
-                }
+
+        let Value::Object(given) = &mut entry else {
+            return Err(bad(format!("it is {entry}; it must be an object with `kind` and `at_ms`")));
         };
-        let ended: Vec<&mut Value> = faults.iter_mut().filter(ends).collect();
-        if ended.is_empty() {
-            return Err(bad(&format!("`{word}` ends nothing; list its fault before it, without `until_ms`")));
-        }
-        ended.into_iter().for_each(|fault| fault["until_ms"] = now.into());
+        rename(&word, given).map_err(|why| bad(why.to_owned()))?;
+        read_kind(&entry).map_err(bad)?;
+        fields::read::<Times>(&entry).map_err(bad)?;
+        faults.push((at, entry));
     }
-    *entries = faults;
-    Ok(())
+    Ok(faults)
 }
 
+/// Like [`fields::read`], but an unknown kind is answered with the words that a person may write.
+fn read_kind(entry: &Value) -> Result<FaultKind, String> {
+    fields::read(entry).map_err(|why| {
+        if FaultKind::NAMES.iter().any(|name| entry["kind"] == *name) {
+            return why;
+        }
+        let mut words: Vec<&str> =
+            FaultKind::NAMES.iter().map(|name| FaultKind::word(name)).chain(ENDS).collect();
+        words.sort_unstable();
+        words.dedup();
+        fields::wrong("kind", &entry["kind"], &format!("one of {}", words.join(", ")))
+    })
+}
+
+/// Gives the time of an entry `start`, `resume` or `heal` to the faults that it ends, if they have no `until_ms`.
+fn end(word: &str, entry: &Value, faults: &mut [(usize, Value)]) -> Result<(), String> {
+    let Some(now) = entry["at_ms"].as_u64() else {
+        return fields::read::<Times>(entry).map(drop);
+    };
+    let (kinds, said) = match word {
+        "start" => ("kill crash kill_all power_off", "a `kill` or `power-off`"),
+        "resume" => ("pause sleep", "a `pause` or `sleep`"),
+        _ => (HEALED, "a fault of a link, a clock or a disk"),
+    };
+
+    let node = &entry["node"];
+    let mut has_ended = false;
+    for (_, fault) in faults {
+        let is_open =
+            fault["until_ms"].is_null() && fault["at_ms"].as_u64().is_some_and(|began| began <= now);
+        let is_meant = node.is_null() || *node == fault["node"];
+        if is_open && is_meant && kinds.split(' ').any(|kind| fault["kind"] == kind) {
+            fault["until_ms"] = now.into();
+            has_ended = true;
+        }
+    }
+    if has_ended {
+        return Ok(());
+    }
+
+    let of_node = match node.as_u64() {
+        None if node.is_null() => String::new(),
+        Some(number @ 1..=3) => format!(" whose `node` is n{number}"),
+        _ => return Err(fields::wrong("node", node, fields::NODE)),
+    };
+    Err(format!(
+        "`{word}` ends nothing; it must follow {said}{of_node} that has begun by {now} ms and has no `until_ms`"
+    ))
+}
+
+/// Replaces the `kind` by the simulator's name. A hyphen and an underscore count as the same.
 fn rename(word: &str, fields: &mut Map<String, Value>) -> Result<(), &'static str> {
     let has = |name: &str| fields.contains_key(name);
-    let kind = match word {
-        "power-off" if has("node") => "crash",
-        "power-off" => {
+    let name = word.replace('-', "_");
+    let kind = match name.as_str() {
+        "power_off" if word == "power_off" && has("point") => "power_off",
+        "power_off" if has("node") => "crash",
+        "power_off" => {
             fields.entry("point").or_insert("persist".into());
             "power_off"
         }
         "cut" if has("node") && !has("a") => "partition",
         "cut" if has("from") && !has("a") => "one_way",
+        "cut" if !has("a") && !has("b") => {
+            return Err("a `cut` needs `node`, or `a` and `b`, or `from` and `to`");
+        }
         "drop" if has("node") || has("from") || has("a") => {
             return Err("the simulator drops frames on all links, so `drop` takes no nodes");
         }
         "drop" => "loss",
         "clock" => "wall_jump",
-        "full-disk" => "full",
-        "slow-disk" => "slow_disk",
+        "full_disk" => "full",
         "stop" => {
             return Err("the simulator can't stop one node in order; use `kill`, or `upgrade` for all three");
         }
+        known if FaultKind::NAMES.contains(&known) => known,
         _ => return Ok(()),
     };
     fields.insert("kind".to_owned(), kind.into());
@@ -103,8 +148,8 @@ mod tests {
     fn the_word_that_is_shown_can_be_written_in_a_plan() {
         for &name in FaultKind::NAMES {
             let read = |field: &str| {
-                let mut entries = vec![serde_json::json!({ "kind": FaultKind::word(name), field: 1 })];
-                translate(&mut entries).is_ok() && entries[0]["kind"] == name
+                let mut fields = Map::from_iter([(field.to_owned(), 1.into())]);
+                rename(FaultKind::word(name), &mut fields).is_ok() && fields["kind"] == name
             };
             assert!(["node", "a", "from", "at_ms"].into_iter().any(read), "{name}");
         }

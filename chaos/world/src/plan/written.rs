@@ -1,33 +1,27 @@
 //! Completes a plan that a person has written: it may name nodes as `n1`, and leave out all but its faults.
 
-use super::{BadPlan, LimitsPlan, Plan, draw};
-use serde_json::{Map, Value};
+use super::fields::{self, number};
+use super::{BadPlan, ClockPlan, DiskPlan, Fault, LimitsPlan, LoadPlan, NetPlan, OpPlan, Plan, draw, names};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 /// Unless the plan says otherwise, clients go on for this long after the last fault has ended.
 const CALM_MS: u64 = 5000;
-/// The fields of a fault that hold a node.
-const NODES: [&str; 6] = ["node", "other", "a", "b", "from", "to"];
+const UNTIL: &str = "a time in milliseconds, unless a later `start`, `resume` or `heal` ends this fault";
 
 pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
-    let bad = |error: serde_json::Error| BadPlan::Json(error.to_string());
-    let mut given: Map<String, Value> = serde_json::from_str(text).map_err(bad)?;
-    given.values_mut().for_each(integers);
-    let Some(Value::Array(faults)) = given.get_mut("faults") else {
-        return Err(BadPlan::Json("missing field `faults`, which is a list".to_owned()));
-    };
-    let fields = faults.iter_mut().filter_map(Value::as_object_mut).flatten();
-    fields.filter(|(name, _)| NODES.contains(&name.as_str())).for_each(|(_, node)| number(node));
-    super::names::translate(faults)?;
-    let mut end_ms = 0;
-    for (id, fault) in faults.iter_mut().enumerate() {
-        if let Value::Object(fields) = fault {
-            fields.entry("id").or_insert(id.into());
-        }
-        let read: super::Fault = serde_json::from_value(fault.clone())
-            .map_err(|why| BadPlan::Json(format!("fault {id}: {why}")))?;
-        end_ms = end_ms.max(read.until_ms);
+    let mut given: Value =
+        serde_json::from_str(text).map_err(|why| BadPlan(format!("this is not JSON: {why}")))?;
+    if !given.is_object() {
+        return Err(BadPlan(r#"a plan must be an object, as in { "faults": [] }"#.to_owned()));
     }
+    integers(&mut given);
+
+    let is_single = given["single"] == true;
+    let end_ms = complete_faults(&mut given["faults"], is_single)?;
+    given.get_mut("ops").into_iter().for_each(fields::number_nodes);
     given.get_mut("index_reads").and_then(Value::as_array_mut).into_iter().flatten().for_each(number);
+
     let drawn =
         draw(given.get("seed").and_then(Value::as_u64).unwrap_or(1), "calm").expect("the profile exists");
     let span_ms = end_ms.saturating_add(CALM_MS);
@@ -41,7 +35,7 @@ pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
         proof_per_mille: 1000,
         ..drawn
     };
-    let mut plan = Value::Object(given);
+    let mut plan = given;
     fill(&mut plan, &serde_json::to_value(usual).expect("a plan has no value that JSON lacks"));
     let like = serde_json::json!({ "clients": 3, "keys": 4, "pause_us": 100_000, "think_us": 1000,
         "script_per_mille": 500, "read_per_mille": 300, "roam_per_mille": 300 });
@@ -52,7 +46,50 @@ pub(super) fn complete(text: &str) -> Result<Plan, BadPlan> {
         }
         loads.iter_mut().for_each(|load| fill(load, &like));
     }
-    serde_json::from_value(plan).map_err(bad)
+
+    check_part::<NetPlan>(&plan, "net")?;
+    check_part::<DiskPlan>(&plan, "disk")?;
+    check_part::<LimitsPlan>(&plan, "limits")?;
+    check_list::<ClockPlan>(&plan, "clocks")?;
+    check_list::<LoadPlan>(&plan, "loads")?;
+    check_list::<OpPlan>(&plan, "ops")?;
+    fields::read(&plan).map_err(BadPlan)
+}
+
+/// Gives each fault the simulator's name, its end and an id. Returns the time at which the last one ends.
+fn complete_faults(list: &mut Value, is_single: bool) -> Result<u64, BadPlan> {
+    fields::number_nodes(list);
+    let Value::Array(entries) = list else {
+        return Err(BadPlan(fields::wrong("faults", list, "a list in [ ]")));
+    };
+
+    let mut end_ms = 0;
+    for (id, (at, mut fault)) in names::translate(std::mem::take(entries))?.into_iter().enumerate() {
+        let bad = |why: String| BadPlan::in_entry("faults", at, &why);
+        if fault["until_ms"].is_null() {
+            return Err(bad(fields::wrong("until_ms", &Value::Null, UNTIL)));
+        }
+        if fault.get("id").is_none() {
+            fault["id"] = id.into();
+        }
+
+        let read: Fault = fields::read(&fault).map_err(bad)?;
+        read.check(is_single).map_err(bad)?;
+        end_ms = end_ms.max(read.until_ms);
+        entries.push(fault);
+    }
+    Ok(end_ms)
+}
+
+fn check_part<T: DeserializeOwned>(plan: &Value, name: &str) -> Result<(), BadPlan> {
+    fields::read::<T>(&plan[name]).map(drop).map_err(|why| BadPlan(format!("`{name}`: {why}")))
+}
+
+fn check_list<T: DeserializeOwned>(plan: &Value, name: &str) -> Result<(), BadPlan> {
+    for (at, entry) in plan[name].as_array().into_iter().flatten().enumerate() {
+        fields::read::<T>(entry).map_err(|why| BadPlan::in_entry(name, at, &why))?;
+    }
+    Ok(())
 }
 
 /// Replaces numbers such as `3.0` by integers.
@@ -67,13 +104,6 @@ fn integers(value: &mut Value) {
             }
         }
         _ => {}
-    }
-}
-
-/// Replaces a node's name by its number.
-fn number(node: &mut Value) {
-    if let Some(number) = node.as_str().and_then(|name| name.trim_start_matches('n').parse::<u8>().ok()) {
-        *node = number.into();
     }
 }
 

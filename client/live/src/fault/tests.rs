@@ -122,3 +122,21 @@ fn a_plan_takes_a_fault_as_its_command() {
     );
     assert!(plan("kil n1").expect_err("no fault").to_string().contains("did you mean kill?"));
 }
+
+#[test]
+fn a_refused_fault_of_a_saved_plan_is_named_with_its_field() {
+    for (fields, why) in [
+        (r#""kind": "stop", "node": "leader""#, r#"`node` is "leader"; it must be a node"#),
+        (r#""kind": "lossy_node", "node": "n2""#, "`per_mille` is missing; it must be a whole number"),
+        (r#""kind": "melt""#, r#"`kind` is "melt"; it must be one of partition, cut"#),
+        (r#""command": 5"#, "`command` is 5; it must be a command in quotes"),
+        (r#""command": "kill n1", "at_ms": "1""#, r#"`at_ms` is "1"; it must be a whole number"#),
+        (r#""command": "kill n1", "at_ms": 3"#, "`until_ms` is 2; it must be at least `at_ms`, which is 3"),
+    ] {
+        let faults = format!(r#"[{{ "id": 0, "until_ms": 2, {fields} }}]"#);
+        let text = format!(r#"{{ "schema": "{SCHEMA}", "span_ms": 9, "faults": {faults} }}"#);
+
+        let fail = read(&text, "plan.json").expect_err(fields);
+        assert!(fail.why.starts_with(&format!("entry 1 of `faults`: {why}")), "{fail}");
+    }
+}
