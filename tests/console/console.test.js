@@ -76,7 +76,7 @@ test("a click kills the leader, the page shows the new one, and the slider goes 
   await press(`Kill ${old}`);
   await shows("#command-text", `plait kill ${old}`);
   await shows(`#node-${old}`, "killed");
-  await shows("#sentence", "one more failure stops it");
+  await shows("#sentence", "one more failure stops the cluster");
   assert.equal(await leaderOf(page), (await cluster.json("status")).leader);
   assert.notEqual(await leaderOf(page), old);
   await shows("#stories", "was elected leader");

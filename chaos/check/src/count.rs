@@ -72,7 +72,7 @@ pub fn bank(history: &History<Value>, total: Option<i64>, model: Model) -> Resul
         let wanted = *wanted.get_or_insert(sum);
         if sum != wanted {
             found.add("wrong-total", &[call], || {
-                format!("T1 read balances that add up to {sum}; there is {wanted} in all.")
+                format!("T1 read balances that add up to {sum}; the total must be {wanted}.")
             });
         }
         if let Some((name, balance)) = balances.iter().find(|(_, b)| b.is_some_and(|b| b < 0)) {

@@ -19,6 +19,11 @@ fn event(line: &Value) -> Event {
     Event::of_line(who, us(&line["at_ms"]).unwrap_or_default(), what)
 }
 
+/// The rest of a sentence about `who`, for an event in the form of a log line. Any other text stays as it is.
+pub fn sentence(who: &str, line: &str) -> String {
+    Event::of_line(who, 0, line).words()
+}
+
 /// A fault of the simulator.
 fn incident(fault: &Value) -> Incident {
     let mut nodes: Vec<String> = list(fault, "nodes").filter_map(Value::as_str).map(str::to_owned).collect();
@@ -70,7 +75,7 @@ pub fn add(data: &mut Value) {
     let mut faults: Vec<Incident> = list(data, "faults").map(incident).collect();
     faults.sort_by_key(|fault| fault.from_us);
     let is_end = |event: &&mut Event| {
-        ["its process is gone", "its machine has no power"].iter().any(|end| event.name.starts_with(end))
+        ["has lost its process", "has lost its power"].iter().any(|end| event.name.starts_with(end))
     };
     events.iter_mut().filter(is_end).for_each(|event| event.name = "process_ended".into());
     let causes: Vec<Incident> =

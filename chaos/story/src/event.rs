@@ -1,4 +1,4 @@
-//! One recorded event, and its sentence.
+//! One recorded event.
 
 use serde_json::{Map, Value};
 
@@ -57,167 +57,6 @@ impl Event {
         format!("{}  {:<7}  {}", time_of_day(self.wall_us), self.who, self.words())
     }
 
-    /// Describes the event in a sentence about `who`. An event with no predefined sentence is shown as it was
-    /// logged.
-    pub fn words(&self) -> String {
-        let fact = |name| self.fact(name);
-        match self.name.as_str() {
-            // Events from the supervisor: user commands, processes, the front door.
-            "process_started" if self.facts.contains_key("pid") => {
-                format!("its process starts (pid {})", fact("pid"))
-            }
-            "process_ended" => {
-                let why = self
-                    .facts
-                    .get("why")
-                    .and_then(Value::as_str)
-                    .map_or_else(String::new, |why| format!("; {why}"));
-                format!("its process has ended ({}): {}{why}", fact("state"), fact("how"))
-            }
-            "killed" => "is killed: plait kill".into(),
-            "stopped" => "is told to end in good order: plait stop".into(),
-            "paused" => "is paused: plait pause".into(),
-            "resumed" => "is resumed: plait resume".into(),
-            "powered_off" => {
-                "is powered off, and loses every write that was not synced: plait power-off".into()
-            }
-            "fault_made" => format!("fault {} begins: {}", fact("id"), fact("fault")),
-            "faults_healed" if self.facts.contains_key("faults") => format!("faults end: {}", fact("faults")),
-            "front_door_moved" => match fact("to") {
-                "none" => format!("the {} leads nowhere: no node is ready", fact("door")),
-                to => format!("the {} leads to {to}", fact("door")),
-            },
-            "cluster_up" => "the cluster is up: plait up".into(),
-            "cluster_down" => "the cluster is brought down: plait down".into(),
-            "left_down" => format!("is not started again: {}", fact("why")),
-            // Events from the nodes.
-            "process_started" => {
-                format!("has read its data: member {}, seqno {}", fact("member"), fact("seqno"))
-            }
-            "stopping" => format!("is stopping: {}", fact("why")),
-            "campaigned" => format!("stands for election (term {})", fact("term")),
-            "elected" => format!("leads now (term {})", fact("term")),
-            "stepped_down" => format!("no longer leads (term {})", fact("term")),
-            "vouched" => format!("may use its log: {} know of nothing that it lacks", fact("by")),
-            "leader_changed" if fact("leader") == "none" => "knows no leader".into(),
-            "leader_changed" if fact("leader") == self.who => {
-                format!("knows that it leads (term {})", fact("term"))
-            }
-            "leader_changed" => format!("follows {} (term {})", fact("leader"), fact("term")),
-            "handed_over" => format!("asks {} to lead: {}", fact("to"), fact("why")),
-            "lease_usable" => format!("may read the {} by itself", fact("room")),
-            "lease_lost" => format!("may no longer read the {} by itself: {}", fact("room"), fact("why")),
-            "lease_refused" => {
-                format!("gives {} no permission to read: it is {} entries behind", fact("slot"), fact("lag"))
-            }
-            "predecessor_awaited" => {
-                format!("waits until old permissions to read the {} have expired", fact("room"))
-            }
-            "death_proved" => format!("no longer waits for {}: its process is proved dead", fact("slot")),
-            "death_reported" => format!("is told that the process of {} has ended", fact("peer")),
-            "peer_up" => format!("reaches {}", fact("peer")),
-            "peer_down" => format!("no longer reaches {}", fact("peer")),
-            "state_changed" => match fact("state") {
-                "Synced" => "serves (state Synced)".into(),
-                "Joined" => "has a leader, but may not serve yet (state Joined)".into(),
-                "Initialized" => "does not serve, because it has no leader (state Initialized)".into(),
-                state => format!("waits for its data (state {state})"),
-            },
-            "started" => format!("has read its log, which ends at entry {}", fact("last")),
-            "bootstrapped" => "goes on alone with its own data: plait bootstrap".into(),
-            "wiped" => "loses its disk: plait wipe".into(),
-            "clients_turned_away" => {
-                format!(
-                    "has refused {} requests, and left {} without an outcome",
-                    fact("refused"),
-                    fact("unknown")
-                )
-            }
-            "checkpoint_begun" => format!("writes a checkpoint (seqno {})", fact("seqno")),
-            "ids_retired" => {
-                format!("has dropped or emptied {}; its next id was {}", fact("table"), fact("next"))
-            }
-            "checkpoint_done" => format!("has written its checkpoint (seqno {})", fact("seqno")),
-            "checkpoint_failed" => format!("can't write its checkpoint: {}", fact("why")),
-            "log_cut" => format!("drops the entries of its log below {}", fact("below")),
-            "member_removed" => format!("removes {} from the group", fact("member")),
-            "learner_added" => format!("takes {} into the group, without a vote", fact("member")),
-            "voter_added" => format!("lets {} vote", fact("member")),
-            "duplicate_answered" => format!("skips entry {}, which repeats a write", fact("index")),
-            "ids_reserved" => format!("reserves ids from {} to {}", fact("first"), fact("last")),
-            "lock_freed" => format!("frees the lock {:?}", fact("name")),
-            "lease_broken" => format!("has a lease, but lacks confirmed writes of the {}", fact("room")),
-            "snapshot_begun" => format!("is sent all data by {}", fact("from")),
-            "snapshot_received" => format!("has all data up to seqno {}", fact("seqno")),
-            "torn_tail_cut" => format!("cuts off a half-written end of its log: {}", fact("why")),
-            "cache_primary" => format!("is the primary of the cache (term {})", fact("term")),
-            "cache_writes_lost" => format!(
-                "has lost {} confirmed async writes of the cache; its file discarded-{} lists them",
-                fact("writes"),
-                fact("term")
-            ),
-            "content_damaged" => "finds a damaged content of a file, and asks the others for it".into(),
-            "contents_refused" => format!("can't store contents of files: {}", fact("why")),
-            "files_lost" => format!(
-                "finds that no node has the contents of {:?} (lost files: {})",
-                fact("path"),
-                fact("files")
-            ),
-            "cache_client_too_slow" => {
-                format!(
-                    "disconnects a client of the cache that has not read {} bytes of messages",
-                    fact("bytes")
-                )
-            }
-            "clock_set" if fact("wall_ms") == "0" => "has the right time again".into(),
-            "clock_set" => format!("has a clock that is wrong by {} ms", fact("wall_ms")),
-            "fault_set" => match fact("rule") {
-                "none" => format!("has a sound link to {} again", fact("to")),
-                "cut" => format!("can no longer send to {}", fact("to")),
-                rule => format!("has a bad link to {}: {rule}", fact("to")),
-            },
-            _ => self.other_words(),
-        }
-    }
-
-    /// Describes an event of a disk, of the memory or of the site, or one that has no sentence.
-    fn other_words(&self) -> String {
-        match self.name.as_str() {
-            "disk_set" if self.fact("full") == "true" => "has a full disk".into(),
-            "disk_set" if self.fact("sync_ms") == "0" => "has a sound disk again".into(),
-            "disk_set" => format!("has a slow disk: each sync takes {} ms longer", self.fact("sync_ms")),
-            "checkpoint_lags" => "lets the writers of the cache and the files wait for its checkpoint".into(),
-            "session_ended_for_memory" => "has ended a SQL session, because its memory is short".into(),
-            "site_up" => format!("the site is up, with {}: plait site up", self.fact("application")),
-            "backup_stored" => format!("the backup {} is stored: plait backup create", self.fact("id")),
-            "restored" => format!("is restored from the backup {}: plait backup restore", self.fact("id")),
-            "site_scaled" => format!("the number of web nodes is {}: plait site scale", self.fact("web")),
-            "deploy_begun" => format!("the deploy of {} begins: plait deploy", self.fact("commit")),
-            "deployed" => {
-                format!("{} is deployed; requests were held for {}", self.fact("commit"), self.fact("held"))
-            }
-            "deploy_failed" => {
-                format!("the deploy of {} has failed: {}", self.fact("commit"), self.fact("why"))
-            }
-            "rolled_back" => format!("{} serves again: plait deploy --rollback", self.fact("commit")),
-            "versions_agreed" => format!(
-                "all nodes now use protocol {} and rules {}",
-                self.fact("protocol"),
-                self.fact("rules")
-            ),
-
-            "aim_fired" => format!("fault {} has hit its request: {}", self.fact("id"), self.fact("request")),
-            "site_down" => "the site is brought down: plait site down".into(),
-            "unit_started" => "is started: plait start".into(),
-            crate::real::EVENT => format!("its {}", crate::real::words(self)),
-            "unit_crashed" => format!("has crashed: {}", self.fact("how")),
-            name => self.facts.iter().fold(name.to_owned(), |text, (name, value)| {
-                let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-                format!("{text} {name}={value}")
-            }),
-        }
-    }
-
     /// Describes an event that can stop writes, as in `n1 was killed`. `None` for all other events.
     pub fn harm(&self) -> Option<String> {
         let who = &self.who;
@@ -238,7 +77,7 @@ impl Event {
             "stopped" => format!("{who} was stopped"),
             "paused" => format!("{who} was paused"),
             "powered_off" => format!("{who} was powered off"),
-            "fault_made" => format!("this was done: {}", self.fact("fault")),
+            "fault_made" => format!("the fault `{}` began", self.fact("fault")),
             "process_ended" if self.fact("state") == "crashed" => format!("{who} crashed"),
             _ => return None,
         })
@@ -275,7 +114,10 @@ mod tests {
     #[test]
     fn a_log_line_is_read_with_the_spaces_in_its_values() {
         let event = Event::of_line("n2", 5, "lease_lost room=store why=it ran out");
-        assert_eq!(event.words(), "may no longer read the store by itself: it ran out");
+        assert_eq!(
+            event.words(),
+            "may no longer read the database from its own copy, because the lease has expired"
+        );
         assert_eq!(Event::of_line("n2", 5, "is killed at last").words(), "is killed at last");
     }
 }

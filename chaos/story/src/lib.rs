@@ -8,6 +8,7 @@
 mod event;
 mod incident;
 mod real;
+mod sentence;
 mod site;
 mod tell;
 mod trouble;

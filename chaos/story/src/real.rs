@@ -34,7 +34,7 @@ fn reported(from_us: u64, events: &[Event]) -> Vec<String> {
     let mut all: Vec<String> = events.iter().filter(|event| event.name == EVENT).map(told).collect();
     if all.len() > SENTENCES_MAX {
         let more = all.split_off(SENTENCES_MAX).len();
-        all.push(format!("`plait events` has {more} more."));
+        all.push(format!("`plait events` shows {more} more changes."));
     }
     if all.is_empty() {
         all.push("The real servers reported no change.".to_owned());
@@ -82,7 +82,13 @@ pub(crate) fn retell(
     let own = &own[..own.iter().position(|event| event.name == "cluster_down").unwrap_or(own.len())];
     story.concluded = reported(story.from_us, own);
 
-    let moved = |it: &Event| format!("After {}, {}.", span(it.wall_us - story.from_us), it.words());
+    let moved = |it: &Event| {
+        let target = match it.fact("to") {
+            "none" => "nowhere, because no node was ready".to_owned(),
+            to => format!("to {to}"),
+        };
+        format!("After {}, the {} led {target}.", span(it.wall_us - story.from_us), it.fact("door"))
+    };
     story.noticed =
         own.iter().filter(|event| event.name == "front_door_moved").take(SENTENCES_MAX).map(moved).collect();
     story.noticed.push(answers.map_or_else(

@@ -10,7 +10,7 @@ use crate::tell::{Story, span};
 
 /// The two units of each level that all requests pass, and the result if both are out.
 const PAIRS: [([&str; 2], &str); 2] = [
-    (["cdn1", "cdn2"], "No point of the CDN was left, so nobody could reach the site."),
+    (["cdn1", "cdn2"], "No server of the CDN was left, so nobody could reach the site."),
     (["lb1", "lb2"], "No balancer was left, so no request could reach the application."),
 ];
 

@@ -51,7 +51,7 @@ pub(crate) fn span(us: u64) -> String {
     }
 }
 
-fn counted(n: u64, noun: &str) -> String {
+pub(crate) fn counted(n: u64, noun: &str) -> String {
     format!("{n} {noun}{}", if n == 1 { "" } else { "s" })
 }
 
@@ -217,10 +217,11 @@ impl Scene<'_> {
         if let Some(last) = told.last() {
             let who: Vec<&str> =
                 NODES.into_iter().filter(|node| told.iter().any(|e| e.who == *node)).collect();
-            put(last, format!("After {}, {} knew that the process had ended.", self.since(last), list(&who)));
+            let (since, dead) = (self.since(last), last.fact("peer"));
+            put(last, format!("After {since}, {} knew that the process of {dead} had ended.", list(&who)));
         }
         if let Some(e) = named(during, "handed_over").next() {
-            put(e, format!("{} asked {} to lead, because {}.", e.who, e.fact("to"), e.fact("why")));
+            put(e, format!("{} asked {} to lead, because {}.", e.who, e.fact("to"), e.cause()));
         }
         for node in NODES {
             let lease =
@@ -248,9 +249,10 @@ impl Scene<'_> {
                     ),
                 );
             }
-            None if self.left().len() < 2 => {
-                all.push((u64::MAX, "No two nodes could reach each other, so there was no majority.".into()))
-            }
+            None if self.left().len() < 2 => all.push((
+                u64::MAX,
+                "During the fault, no two nodes could reach each other, so there was no majority.".into(),
+            )),
             None if !self.hits_leader() && named(during, "stepped_down").next().is_none() => {
                 all.extend(
                     self.leader.map(|leader| {
@@ -287,9 +289,16 @@ impl Scene<'_> {
                             "When it was resumed, {node} saw that it had stood still, and dropped its lease."
                         ))
                     }
-                    "torn_tail_cut" => Some(format!("{node} cut a half-written end off its log.")),
-                    "snapshot_received" => Some(format!("{node} was sent a copy of all data.")),
-                    "elected" => Some(format!("{node} was then elected leader for term {}.", e.fact("term"))),
+                    "torn_tail_cut" => {
+                        Some(format!("At its next start, {node} cut a half-written end off its log."))
+                    }
+                    "snapshot_received" => {
+                        Some(format!("After the fault had ended, {node} received a copy of all data."))
+                    }
+                    "elected" => Some(format!(
+                        "After the fault had ended, {node} was elected leader for term {}.",
+                        e.fact("term")
+                    )),
                     _ => None,
                 });
             }
@@ -298,7 +307,7 @@ impl Scene<'_> {
         if let Some(last) = back.iter().map(|event| event.wall_us).max() {
             let who: Vec<&str> = back.iter().map(|event| event.who.as_str()).collect();
             all.push(format!(
-                "{} after the end, {} had caught up and served again.",
+                "{} after the fault had ended, {} had caught up and served again.",
                 span(last - end),
                 list(&who)
             ));
@@ -383,13 +392,13 @@ impl Scene<'_> {
             ];
         }
         let mut all = vec![match self.it.kind {
-            Kind::Clock => "The log, not a clock, decides the order of writes, and leases use a clock that is never set. Only times that SQL stores are wrong.",
+            Kind::Clock => "The log, not a clock, decides the order of writes, and leases use a clock that is never set. Only the dates and times that SQL takes from that clock are wrong.",
             Kind::PowerOff => "A write is confirmed only after two disks have synced it, so a power cut loses no confirmed row or file.",
             Kind::FullDisk => "A node confirms only what its disk has stored. It ends when the disk refuses a write, and later goes on from what is on the disk.",
-            _ if self.left().len() < 2 => "A node without a majority refuses, so no two nodes can go different ways. Confirmed rows and files stay on two disks.",
+            _ if self.left().len() < 2 => "A node without a majority refuses requests, so the copies can't come to contradict each other. Confirmed rows and files stay on two disks.",
             Kind::Down => "Each confirmed row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
-            Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can confirm none.",
-            Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader hands over.",
+            Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can't confirm any write.",
+            Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader asks another node to lead.",
             Kind::Aimed => "The servers have lost nothing. Whether an order is lost or doubled depends on what the application does next.",
             Kind::Links | Kind::Server | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
         }.to_owned()];
@@ -399,12 +408,12 @@ impl Scene<'_> {
                     .to_owned(),
             );
         } else if matches!(self.it.kind, Kind::CutOff | Kind::Frozen) {
-            all.push("The others confirm new writes only after its lease has expired, so it never answers with old data.".to_owned());
+            all.push("The other nodes confirm new writes only after the absent node's lease has expired, so that node never answers with old data.".to_owned());
         }
         if self.runs_with("cache_classic") {
-            all.push("But the cache is classic: a primary that is cut off goes on confirming writes, and loses them.".to_owned());
+            all.push("But the cache is classic, like Redis: a primary that is cut off goes on confirming writes, and loses them.".to_owned());
         } else if !self.lost().is_empty() || self.hits_leader() {
-            all.push("The cache's async databases are the exception: they confirm first, so they can lose their latest writes.".to_owned());
+            all.push("The cache's async databases are the exception: they confirm a write before it is replicated, so they can lose their latest writes.".to_owned());
         }
         all
     }

@@ -39,7 +39,7 @@ fn a_cut_of_the_leader_is_a_few_sentences() {
             "After 0.35 s, n2 was elected leader for term 2, and n3 followed it.",
             "After 0.46 s, n1 gave up the lead.",
             "After 0.68 s, n2 became the cache's primary.",
-            "10 ms after the end, n1 had caught up and served again.",
+            "10 ms after the fault had ended, n1 had caught up and served again.",
         ]
     );
     assert_eq!(
@@ -75,7 +75,7 @@ fn a_story_ends_with_its_recovery() {
     let cut = "1000 cluster fault_made id=f1 fault=cut n3|n1,n2";
     let heal = "5000 cluster faults_healed faults=f1";
     let (out, back) = ("1300 n3 state_changed state=Initialized", "5067 n3 state_changed state=Synced");
-    let caught_up = Some("67 ms after the end, n3 had caught up and served again.");
+    let caught_up = Some("67 ms after the fault had ended, n3 had caught up and served again.");
     for (fault, last) in [
         (vec![cut, out, heal, back], caught_up),
         (vec!["1000 n3 killed", "5000 n3 process_started pid=9", back], caught_up),
@@ -90,7 +90,7 @@ fn a_story_ends_with_its_recovery() {
         let story = format!("{serving}\n{}", fault.join("\n"));
         let alone = stories(&events(&story));
         assert_eq!(stories(&events(&format!("{story}{LATER}"))), alone, "{fault:?}");
-        let said = alone[0].concluded.iter().find(|sentence| sentence.contains("after the end"));
+        let said = alone[0].concluded.iter().find(|sentence| sentence.contains("after the fault had ended"));
         assert_eq!(said.map(String::as_str), last, "{fault:?}");
     }
     assert_eq!(stories(&events(&format!("{CUT}{LATER}"))), stories(&events(CUT)));
@@ -109,8 +109,8 @@ fn the_recovery_from_one_fault_does_not_wait_for_the_end_of_another() {
         9050 n3 state_changed state=Synced",
     ));
     let last = |story: &Story| story.concluded.last().cloned().expect("it has recovered");
-    assert_eq!(last(&all[0]), "50 ms after the end, n3 had caught up and served again.");
-    assert_eq!(last(&all[1]), "0.10 s after the end, n2 had caught up and served again.");
+    assert_eq!(last(&all[0]), "50 ms after the fault had ended, n3 had caught up and served again.");
+    assert_eq!(last(&all[1]), "0.10 s after the fault had ended, n2 had caught up and served again.");
 }
 
 #[test]

@@ -146,15 +146,18 @@ pub fn last_panic() -> String {
 /// all requirements.
 fn weakness(attempts: u64, counts: &Counts, effects: usize) -> Option<String> {
     if attempts < ATTEMPTS_MIN {
-        return Some(format!("{attempts} transactions attempted, {ATTEMPTS_MIN} promised"));
+        return Some(format!(
+            "{attempts} transactions were attempted, and the profile promises {ATTEMPTS_MIN}"
+        ));
     }
     if counts.calm_yes * 100 < counts.calm * CALM_YES_PERCENT_MIN {
         return Some(format!(
-            "{} of {} calm transactions ended yes, {CALM_YES_PERCENT_MIN} % promised",
+            "{} of {} transactions in calm times were confirmed, and the profile promises {CALM_YES_PERCENT_MIN} %",
             counts.calm_yes, counts.calm
         ));
     }
-    (effects < EFFECTS_MIN).then(|| format!("{effects} faults in effect, {EFFECTS_MIN} promised"))
+    (effects < EFFECTS_MIN)
+        .then(|| format!("{effects} faults had an effect, and the profile promises {EFFECTS_MIN}"))
 }
 
 /// A defect of the simulator itself. A run with such a defect has no verdict.
@@ -208,12 +211,14 @@ pub fn run_driven(
     } else if plan.is_endless() {
         (Verdict::Valid, None)
     } else if attempts + counts.reads < OPERATIONS_MIN {
-        let why =
-            format!("{} operations, and at least {OPERATIONS_MIN} are asked for", attempts + counts.reads);
+        let why = format!(
+            "the run has {} operations, and a verdict needs at least {OPERATIONS_MIN}",
+            attempts + counts.reads
+        );
         (Verdict::Unknown, Some(why))
     } else if counts.unknown * 100 > attempts * UNKNOWN_PERCENT_MAX {
         let why = format!(
-            "{} of {attempts} outcomes are unknown, and at most {UNKNOWN_PERCENT_MAX} % may be",
+            "{} of {attempts} outcomes are unknown, and a verdict allows at most {UNKNOWN_PERCENT_MAX} %",
             counts.unknown
         );
         (Verdict::Unknown, Some(why))

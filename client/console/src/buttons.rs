@@ -106,7 +106,7 @@ impl Action {
             Action::Mend => {
                 mend::all(ctx).await?;
                 mend_units(ctx).await?;
-                return Ok("no fault stands, and all nodes run".to_owned());
+                return Ok("no fault is active, and all nodes run".to_owned());
             }
             Action::Load => {
                 let job = talk::deed(&ctx.place, &Ask::Run { work: LOAD }, talk::ANSWER_MAX).await?.text;

@@ -134,7 +134,7 @@ pub fn heal(stage: &mut Stage, id: Option<&str>) -> Res<String> {
             Err(Fail::state(format!("there is no fault {id}"), "it may be healed already")
                 .next("heal all: heal"))
         };
-        return id.map_or(Ok("no fault stands".to_owned()), unknown);
+        return id.map_or(Ok("there was no fault to heal".to_owned()), unknown);
     }
     let now_ms = stage.now() / MS;
     for fault in &mut healed {

@@ -98,13 +98,13 @@ pub fn is_ending(stage: &Stage) -> bool {
 pub fn end(stage: &mut Stage) -> String {
     let job = stage.job.as_mut().filter(|job| job.result.is_none());
     job.map(|job| job.is_ending = true)
-        .map_or("no load runs", |()| "the load ends, and is checked")
+        .map_or("no load is running", |()| "the load ends now, and its writes are checked")
         .to_owned()
 }
 
 pub async fn run(hand: &Hand, work: Work) -> Res<Value> {
     if hand.look().job.as_ref().is_some_and(|job| job.result.is_none()) {
-        return Err(Fail::state("this load is not started", "another one runs").next("end-load"));
+        return Err(Fail::state("this load is not started", "another load is running").next("end-load"));
     }
     hand.stage().job = Some(Job { is_shop: matches!(work, Work::Shop { .. }), ..Job::default() });
     let mut result = match work {
@@ -209,7 +209,9 @@ fn verdict(mut result: Value, yes: u64, violation: Option<String>) -> Value {
     let (word, exit, sentence) = match violation {
         Some(why) => ("invalid", Code::Invalid as u8, why),
         None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was confirmed".to_owned()),
-        None => ("valid", 0, format!("all {} confirmed writes are there, and no refused one", count(yes))),
+        None => {
+            ("valid", 0, format!("all {} confirmed writes are there, and no refused write is", count(yes)))
+        }
     };
     (result["verdict"], result["exit"], result["done"]) =
         (word.into(), exit.into(), format!("{word}: {sentence}").into());

@@ -165,8 +165,8 @@ pub fn json(stage: &Stage) -> Value {
 pub fn meddle(stage: &mut Stage, mishap: Mishap, which: &Which) -> Res<String> {
     let all = known(stage, if matches!(mishap, Mishap::Repeat) { KEPT_MAX } else { 0 });
     let (sent, _) = all.values().rfind(|(sent, _)| which.has(sent)).ok_or_else(|| {
-        Fail::state("no such message is under way", "it has arrived, or is not sent yet")
-            .next("pause, and step to one")
+        Fail::state("no such message is under way", "it has arrived already, or has not been sent yet")
+            .next("pause the time, and step to such a message")
     })?;
     let (number, now_ns) = (sent.frame.number, stage.now());
     match mishap {

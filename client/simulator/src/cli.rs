@@ -3,7 +3,7 @@
 //! Exit codes: 0 valid, 1 invalid, 2 wrong command line, 3 unknown, 70 a defect of the simulator; for `live` also 4
 //! timed out, 5 the machine lacks something.
 
-mod show;
+pub(crate) mod show;
 
 use crate::hunt::{self, Hunt};
 use crate::{bank, explain, live, replay, shrink, twin, zoo_table};
@@ -406,12 +406,15 @@ fn level(story: bool, events: bool) -> Option<Level> {
 }
 
 pub fn read_plan(file: &std::path::Path) -> Result<Plan, Usage> {
-    let text = std::fs::read_to_string(file).map_err(|why| {
+    let bytes = std::fs::read(file).map_err(|why| {
         Usage(format!(
             "{}: {why}; name a file that `run --print-plan` or `hunt --save` wrote",
             file.display()
         ))
     })?;
+    let text = plait_control::text::decode(&bytes)
+        .map_err(|line| Usage(format!("{}: line {line} is not UTF-8", file.display())))?;
+
     let plan = Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
     plait_play::replay::check(&plan)
         .map_err(|fail| Usage(format!("{}: {}: {}", file.display(), fail.what, fail.why)))?;
@@ -433,11 +436,10 @@ fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, jso
         }
     });
     Ok(code(result.map(|(mut report, told)| {
-        let short = level.is_none();
-        if short {
+        if level.is_none() {
             report.story = told;
         }
-        show::report(plan, &report, again, short, json);
+        show::report(plan, &report, again, level, json);
         report.verdict
     })))
 }

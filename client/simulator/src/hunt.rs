@@ -246,7 +246,7 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
         coverage(sum, cpu);
     }
     for (seed, why) in sum.weak.iter().take(SHOWN_MAX).filter(|_| hunt.coverage) {
-        println!("  below measure: seed {seed}, {why}");
+        println!("  too little happened: seed {seed}, {why}");
     }
     let (seldom, unreached) = (sum.seldom(), sum.unreached());
     if thin {

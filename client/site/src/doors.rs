@@ -48,9 +48,8 @@ pub async fn enter(run: &Run<'_>, layout: &Layout) -> Res<()> {
     let ctx = &run.ctx.silent();
     let status = status::status(ctx, layout).await?;
     if !status.whole {
-        return Err(
-            Fail::state("a sweep begins with a whole site", status.sentence).next(ctx.command("site up"))
-        );
+        return Err(Fail::state("a sweep needs a healthy site to begin", status.sentence)
+            .next(ctx.command("site up")));
     }
 
     let _only = up::only_me(ctx)?;

@@ -213,9 +213,8 @@ pub async fn drill(ctx: &Context, options: &Options) -> Res<(Ended, Drill)> {
         let status = status::status(ctx, &layout).await?;
         let plan = planned(&status, &real::plan::servers(&ctx.place), options);
         if !status.whole {
-            return Err(
-                Fail::state("a drill begins with a whole site", status.sentence).next(ctx.command("site up"))
-            );
+            return Err(Fail::state("a drill needs a healthy site to begin", status.sentence)
+                .next(ctx.command("site up")));
         }
         let plan = plan?;
         if let Some(query) = &options.orders {

@@ -177,7 +177,7 @@ fn sentence(layout: &Layout, units: &[Unit]) -> (bool, String) {
         (true, _) if ill.is_empty() => "The site serves, and every level has a spare.".to_owned(),
         (true, _) => format!("The site serves, without {}.", ill.join(", ")),
         (false, true) => "The CDN shows the pages that it has. Everything else fails.".to_owned(),
-        (false, false) => "Nobody can reach the site: no point of the CDN answers.".to_owned(),
+        (false, false) => "Nobody can reach the site: no server of the CDN answers.".to_owned(),
     };
     (serves, text)
 }
@@ -234,7 +234,7 @@ pub async fn whole(ctx: &Context, layout: &Layout) -> Res<Status> {
         let status = status(ctx, layout).await?;
         let late = late(&status.units).map(|unit| {
             Fail::timeout(format!("{} gets no requests", unit.name), format!("it is still {}", unit.word))
-                .next(format!("see whether a fault stands: {}", ctx.command("status")))
+                .next(format!("see whether a fault is active: {}", ctx.command("status")))
                 .next(ctx.command(&format!("site logs {}", unit.name)))
         });
         Ok(late.map_or(Ok(status), Err))

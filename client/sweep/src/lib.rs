@@ -100,8 +100,8 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
     let states = States::of(&ctx.place).await?;
     if !states.is_whole() {
         let next = states.mend(ctx).unwrap_or_else(|| ctx.command("wait"));
-        let why = "a fault stands, or a server does not serve";
-        return Err(Fail::state("a sweep begins with a whole cluster", why).next(next));
+        let why = "a fault is active, or a server does not serve";
+        return Err(Fail::state("a sweep needs a healthy cluster to begin", why).next(next));
     }
     options.junit.as_deref().map_or(Ok(()), check_out)?;
     Subject::of(ctx, options)

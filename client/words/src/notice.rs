@@ -3,7 +3,7 @@
 use crate::slot::Slot;
 
 pub const NOT_REDUNDANT: &str =
-    "Nothing is redundant: if n1 fails, all stops, and if its disk is lost, so is the data.";
+    "Nothing is redundant: if n1 fails, everything stops, and if its disk is lost, so is the data.";
 
 pub const OUT_OF_SIGHT: &str = "Nodes that this machine can't reach may still serve others.";
 
@@ -77,8 +77,9 @@ fn why_writes_wait(nodes: &[Seen]) -> String {
     let missing: Vec<String> =
         nodes.iter().filter(|it| it.process != "running" || it.is_cut_off).map(Seen::why_out).collect();
     if !missing.is_empty() {
+        let leases = if missing.len() == 1 { "this node's lease has" } else { "their leases have" };
         return format!(
-            "{}, and no write is confirmed until a leader is sure that its lease has ended",
+            "{}, and no write is confirmed until a leader is sure that {leases} ended",
             missing.join(", ")
         );
     }
@@ -105,12 +106,17 @@ fn of_states(nodes: &[Seen], has_faults: bool) -> (Level, String) {
             format!("Your application can't read or write: {}, and there is no other node.", why(&out)),
         ),
         (_, []) if !has_faults => (Level::Good, format!("{CAN} all three nodes.")),
-        (_, []) if nodes.iter().any(|it| it.has_slow_disk) => but("a slow disk may delay it"),
+        (_, []) if nodes.iter().any(|it| it.has_slow_disk) => but("a slow disk may delay its writes"),
         (_, []) if nodes.iter().any(|it| it.has_wrong_clock) => but("a clock is wrong"),
-        (_, []) => but("a bad link may slow it"),
+        (_, []) => but("a bad link may delay its requests"),
         ([a, b], [_]) => (
             Level::Impaired,
-            format!("{CAN} {} and {}. {}, and one more failure stops it.", a.slot, b.slot, why(&out)),
+            format!(
+                "{CAN} {} and {}. {}, and one more failure stops the cluster.",
+                a.slot,
+                b.slot,
+                why(&out)
+            ),
         ),
         _ if nodes.iter().any(|it| it.process == "unreachable") => (
             if serving.is_empty() { Level::Down } else { Level::Impaired },

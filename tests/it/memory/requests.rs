@@ -144,7 +144,7 @@ for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'u
     wait::until("it has the snapshot", LIMIT, || {
         assert_no_node_has_ended(&cluster);
         let events = cluster.plait(&["events", "-n", "1000"]).ok().out;
-        if events.contains("snapshot_installed") { Ok(()) } else { Err(events) }
+        if events.contains("by the received copy") { Ok(()) } else { Err(events) }
     });
     assert_no_node_has_ended(&cluster);
 }

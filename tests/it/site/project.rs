@@ -262,7 +262,7 @@ fn a_commit_is_promoted_under_load(project: &Project) {
     assert_eq!(project.git(&["status", "--short"]), "M release", "uncommitted work stays");
     project.git(&["checkout", "release"]);
     assert_eq!(fetch(&format!("{}only-1.css", urls[2]), &[]).status, 200);
-    assert!(project.on("production", "events -n 500").ok().out.contains("is deployed; requests were held"));
+    assert!(project.on("production", "events -n 500").ok().out.contains("; requests were held for"));
 }
 
 fn each_forbidden_move_is_refused(project: &Project) {

@@ -414,7 +414,7 @@ function nodeRoles(run) {
     for (const e of run.events) {
       if (e.node !== node) continue;
       const what = e.what.split(/[\s:]/)[0];
-      const gone = /^its (process is gone|machine has no power)/.test(e.what) || ["stops", "dies", "killed", "died"].includes(what);
+      const gone = /^(has lost its (process|power)|its (process is gone|machine has no power))/.test(e.what) || ["stops", "dies", "killed", "died"].includes(what);
       if (gone || what === "starts" || what === "started") ["leader", "lease"].forEach((role) => turn(role, false, e.at));
       if (gone) saysGone = true;
       turn("down", gone || (since.down !== null && what !== "starts" && what !== "started"), e.at);

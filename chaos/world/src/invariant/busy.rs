@@ -20,14 +20,14 @@ pub fn read(waited_ns: u64) -> Result<(), String> {
     if waited_ns <= READ_NS_MAX {
         return Ok(());
     }
-    Err(format!("no fault is in force, and a read has waited {} ms", waited_ns / 1_000_000))
+    Err(format!("no fault is active, but a read has waited {} ms", waited_ns / 1_000_000))
 }
 
 /// Checks the error with which a transaction ended.
 pub fn ended(error: &Error) -> Result<(), String> {
     match error {
         Error::NotPrimary { .. } | Error::Unknown { .. } | Error::TimedOut { .. } => {
-            Err(format!("no fault is in force, and a client was told: {error}"))
+            Err(format!("no fault is active, but a client got this error: {error}"))
         }
         _ => Ok(()),
     }

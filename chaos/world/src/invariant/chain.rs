@@ -42,7 +42,7 @@ impl Chains {
         let place = *self.place.entry(id).or_insert(seqno);
         if place != seqno {
             return Err(format!(
-                "on {slot} the proposal {id} is ordered at seqno {place} and again at {seqno}"
+                "{slot} applies the proposal {id} twice: as write {place}, and again as write {seqno}"
             ));
         }
         let order = Order { index, id, verdict: draw::stream(verdict) };
@@ -79,7 +79,7 @@ impl Chains {
                 Ok(())
             }
             (first, who) => Err(format!(
-                "at seqno {seqno} {who} has chain {first:016x} and {} has {chain:016x}",
+                "after write {seqno}, the nodes' data differs: {who} has the hash {first:016x}, and {} has {chain:016x}",
                 look.slot
             )),
         }

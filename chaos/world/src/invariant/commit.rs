@@ -41,7 +41,7 @@ impl Commits {
         let before = self.last[slot.at()].replace(seen).filter(|before| before.life == look.life);
         if seen.applied > seen.commit {
             return Err(format!(
-                "{slot} applied index {} and knows only {} to be committed",
+                "{slot} has applied entry {}, although its commit index is only {}",
                 seen.applied, seen.commit
             ));
         }

@@ -36,11 +36,13 @@ impl Count {
         let most = self.begun - self.refused;
         if value < floor {
             return Err(format!(
-                "a read finds {value} where {floor} were acknowledged or read before it began"
+                "a read finds the counter at {value}, although {floor} increments were acknowledged or read before it began"
             ));
         }
         if value > most {
-            return Err(format!("a read finds {value} where at most {most} increments can have happened"));
+            return Err(format!(
+                "a read finds the counter at {value}, although at most {most} increments can have happened"
+            ));
         }
         self.seen_max = self.seen_max.max(value);
         Ok(())

@@ -20,7 +20,7 @@ pub fn ended(error: &Error, keeps_snapshot: bool) -> Result<(), String> {
     match error {
         Error::NewerRow { .. } if keeps_snapshot => Ok(()),
         Error::Conflict { .. } | Error::NewerRow { .. } => {
-            Err(format!("no other node writes its table, and it was told: {error}"))
+            Err(format!("no other node writes to its table, but it got this error: {error}"))
         }
         _ => Ok(()),
     }

@@ -9,7 +9,7 @@ use plait_sql::Error;
 pub fn ended(error: &Error) -> Result<(), String> {
     match error {
         Error::TooOld { .. } => {
-            Err(format!("no fault is in force, and an open transaction was told: {error}"))
+            Err(format!("no fault is active, but an open transaction got this error: {error}"))
         }
         _ => Ok(()),
     }

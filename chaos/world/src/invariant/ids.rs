@@ -20,7 +20,7 @@ impl Ids {
     pub fn seen(&mut self, id: i64, op: u64, slot: Slot, is_single: bool) -> Result<(), String> {
         if id <= 0 || !is_single && id % 3 != i64::from(slot.get()) % 3 {
             return Err(format!(
-                "transaction {op} on {slot} got id {id}, which is not of the class of {slot}"
+                "transaction {op} on {slot} got id {id}, which only another node may give out"
             ));
         }
         match *self.given.entry(id).or_insert(op) {

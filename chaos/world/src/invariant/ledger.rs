@@ -84,7 +84,9 @@ impl Ledger {
             (_, Outcome::Yes) => entry.fate = Fate::Yes(now_ns),
             (_, Outcome::Unknown) => entry.fate = Fate::Unknown,
             (_, Outcome::No) if entry.found_ns != u64::MAX => {
-                return Err(format!("transaction {op} was refused, and a read had found it before"));
+                return Err(format!(
+                    "transaction {op} was refused, although a read had already found its write"
+                ));
             }
             (_, Outcome::No) => entry.fate = Fate::No,
         }
@@ -129,21 +131,21 @@ impl Ledger {
             match (entry.fate, is_there) {
                 (Fate::Yes(at_ns), false) if at_ns < begun_ns => {
                     return Err(format!(
-                        "transaction {op} was acknowledged at {:.3} s and a read that began at {:.3} s does not find it",
+                        "transaction {op} was acknowledged at {:.3} s, but a read that began at {:.3} s does not find it",
                         at_ns as f64 / 1e9,
                         begun_ns as f64 / 1e9
                     ));
                 }
                 (_, false) if entry.found_ns < begun_ns => {
                     return Err(format!(
-                        "transaction {op} was read at {:.3} s and a read that began at {:.3} s does not find it",
+                        "transaction {op} was read at {:.3} s, but a read that began at {:.3} s does not find it",
                         entry.found_ns as f64 / 1e9,
                         begun_ns as f64 / 1e9
                     ));
                 }
-                (Fate::No, true) => return Err(format!("transaction {op} was refused, and a read finds it")),
+                (Fate::No, true) => return Err(format!("transaction {op} was refused, but a read finds it")),
                 (Fate::ReadOnly, true) => {
-                    return Err(format!("transaction {op} wrote nothing, and a read finds it"));
+                    return Err(format!("transaction {op} wrote nothing, but a read finds it"));
                 }
                 (_, true) => entry.found_ns = entry.found_ns.min(now_ns),
                 (_, false) => {}

@@ -42,10 +42,13 @@ impl Lists {
     /// Checks a list that was read. `seen` is `None` if the value was not a list.
     pub fn read(&mut self, key: usize, seen: Option<Vec<u64>>, floor: usize) -> Result<(), String> {
         let list = &mut self.0[key];
-        let seen = seen.ok_or("what was read is no list")?;
+        let seen = seen.ok_or("the value that was read is not a list")?;
         let common = seen.len().min(list.longest.len());
         if seen[..common] != list.longest[..common] {
-            return Err(format!("{seen:?} and {:?} were read, and neither begins the other", list.longest));
+            return Err(format!(
+                "{seen:?} and {:?} were read, and neither list is a prefix of the other",
+                list.longest
+            ));
         }
         let numbers: BTreeSet<u64> = seen.iter().copied().collect();
         if numbers.len() < seen.len() {

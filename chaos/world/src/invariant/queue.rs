@@ -9,9 +9,9 @@ use plait_sql::Error;
 /// Checks the error with which a transaction ended.
 pub fn ended(error: &Error) -> Result<(), String> {
     match error {
-        Error::Conflict { .. } | Error::NewerRow { .. } => {
-            Err(format!("no fault is in force, all writers queue, and one was told: {error}"))
-        }
+        Error::Conflict { .. } | Error::NewerRow { .. } => Err(format!(
+            "no fault is active and all writers wait in a queue, but one got this error: {error}"
+        )),
         _ => Ok(()),
     }
 }

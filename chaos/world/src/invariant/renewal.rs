@@ -13,7 +13,7 @@ pub fn lost(plan: &Plan, why: &str) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "no fault is in force, a message takes {} ms, and the lease is lost: {why}",
+        "no fault is active and a message takes {} ms, but the lease is lost: {why}",
         plan.net.delay_us / 1000
     ))
 }

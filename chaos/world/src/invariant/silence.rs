@@ -64,7 +64,7 @@ impl Silences {
             return Ok(());
         }
         Err(format!(
-            "{leader} takes a lock from {of}, and has listened for it for {} ms only",
+            "{leader} takes a lock from {of}, although it has waited only {} ms for a sign of life from that node",
             listened_ns / 1_000_000
         ))
     }

@@ -130,7 +130,7 @@ impl Stalls {
             return Ok(());
         }
         Err(format!(
-            "{slot} and {other} are sound and hear each other since {:.3} s, and a request made on {slot} at {:.3} s has waited {} ms: {}",
+            "{slot} and {other} have been healthy and connected since {:.3} s, but a request made on {slot} at {:.3} s has waited {} ms: {}",
             self.nodes[slot.at()].since_ns.max(self.nodes[other.at()].since_ns) as f64 / 1e9,
             asked_ns as f64 / 1e9,
             now_ns.saturating_sub(asked_ns) / 1_000_000,

@@ -85,7 +85,7 @@ fn one_proposal_at_two_places() {
     judge.ordered(Slot::ALL[0], 7, 10, id(1), "done");
     let what: Vec<_> = judge.violations.iter().map(|v| v.what.as_str()).collect();
     assert!(
-        what[0].contains("another verdict") && what[1].contains("ordered at seqno 5 and again at 7"),
+        what[0].contains("another verdict") && what[1].contains("twice: as write 5, and again as write 7"),
         "{what:?}"
     );
 }

@@ -43,15 +43,15 @@ points! {
     /// A candidate has asked for votes.
     VoteAsk => "vote_ask", "right after it asked for votes";
     /// The node's vote for another node is on disk, but has not been sent yet.
-    VoteDurable => "vote_durable", "when its vote is on disk and has not left";
+    VoteDurable => "vote_durable", "when its vote is on disk, but not yet sent";
     /// The node has sent its vote for another node.
-    VoteGrant => "vote_grant", "right after its vote has left";
+    VoteGrant => "vote_grant", "right after it sent its vote";
     /// A candidate has won the election.
     Elected => "elected", "right after it was elected";
     /// A leader has granted a lease.
     LeaseGrant => "lease_grant", "right after it granted a lease";
     /// A leader has announced a stable index.
-    Stable => "stable", "right after it told what is stable";
+    Stable => "stable", "right after it announced which entries are stable";
     /// A committed operation was applied.
     Applied => "applied", "right after it applied an operation";
     /// The node has sent snapshot rows to another node.

@@ -76,7 +76,9 @@ impl Ddl {
             if let Some(found) = cell(name).filter(|found| **found != value) {
                 judge.broken(
                     "count",
-                    format!("ware {key} on {slot}: {name} is {found}, and never was but {value}"),
+                    format!(
+                        "ware {key} on {slot}: {name} is {found}, although it was only ever set to {value}"
+                    ),
                 );
             }
         }

@@ -138,7 +138,10 @@ impl Workload for Names {
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge) {
         let rows = Names::look(slot, results, judge);
         if let Some((id, name)) = self.there.iter().find(|(id, name)| rows.get(id) != Some(name)) {
-            judge.broken("seats", format!("account {id}, which has name {name}, is not so on {slot}"));
+            judge.broken(
+                "seats",
+                format!("account {id}, which has name {name}, is missing or different on {slot}"),
+            );
         }
         if let Some(id) = self.gone.iter().find(|id| rows.contains_key(id)) {
             judge.broken("seats", format!("account {id}, which was closed, is still on {slot}"));

@@ -212,7 +212,10 @@ impl Workload for Orders {
             judge.broken("orders", format!("order {id}, which was cancelled, is still on {slot}"));
         }
         if let Some((id, order)) = self.lines.iter().find(|(id, order)| lines.get(id) != Some(order)) {
-            judge.broken("orders", format!("line {id} of order {order}, which stands, is not on {slot}"));
+            judge.broken(
+                "orders",
+                format!("line {id} of order {order}, which was not cancelled, is not on {slot}"),
+            );
         }
     }
 }

@@ -127,7 +127,10 @@ impl Workload for Seats {
     fn last_check(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge) {
         let rows = Seats::look(slot, results, judge);
         if let Some((id, seat)) = self.there.iter().find(|(id, seat)| rows.get(id) != Some(seat)) {
-            judge.broken("seats", format!("row {id}, which holds seat {seat}, is not so on {slot}"));
+            judge.broken(
+                "seats",
+                format!("row {id}, which holds seat {seat}, is missing or different on {slot}"),
+            );
         }
         if let Some(id) = self.gone.iter().find(|id| rows.contains_key(id)) {
             judge.broken("seats", format!("row {id}, which left its seat, is still on {slot}"));

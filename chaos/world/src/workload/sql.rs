@@ -68,7 +68,7 @@ impl Sql {
     fn read_total(&mut self, slot: Slot, results: &[StepResult], judge: &mut Judge) {
         let balances = whole_numbers(results, 0, 1);
         if balances.iter().any(|balance| *balance < 0) {
-            judge.broken("total", format!("a read on {slot} finds a purse below nothing: {balances:?}"));
+            judge.broken("total", format!("a read on {slot} finds a negative balance: {balances:?}"));
         }
         if let Err(why) = self.total.read(slot, &balances, self.purses()) {
             judge.broken("total", why);

@@ -410,7 +410,7 @@ impl World {
         let struck = if misdirect { disk.misdirect(&mut d) } else { disk.rot(&mut d) };
         let Some((file, at)) = struck else { return self.spare(fault, slot) };
         if self.tells(Level::Story) {
-            let what = if misdirect { "what was written is elsewhere" } else { "a bit flips" };
+            let what = if misdirect { "a write lands in the wrong place" } else { "a bit flips" };
             self.tell("world", format!("{what} in {file} of {slot} at byte {at}"), None);
         }
         self.destroy(fault, slot);
@@ -486,7 +486,11 @@ impl World {
         self.judge.stalls.fault_off(&kind, now_ns);
         if self.tells(Level::Story) {
             let id = self.plan.faults[fault].id;
-            self.tell("world", format!("fault {id} spares {slot}: not all three nodes are whole"), Some(id));
+            self.tell(
+                "world",
+                format!("fault {id} spares {slot}: not all three nodes have intact data"),
+                Some(id),
+            );
         }
     }
 }

@@ -266,7 +266,10 @@ impl World {
         if self.counts.events > EVENTS_MAX && !self.plan.is_endless() {
             self.judge.broken(
                 "live",
-                format!("{EVENTS_MAX} events in {:.3} s: the run turns in a circle", at_ns as f64 / 1e9),
+                format!(
+                    "{EVENTS_MAX} events in {:.3} s: the run seems to be in an endless loop",
+                    at_ns as f64 / 1e9
+                ),
             );
         }
         self.happen(happening);

@@ -68,7 +68,11 @@ impl World {
         others.iter().for_each(|other| self.host(*other).held_down += 1);
         self.strike(fault, &Slot::ALL, &others);
         if self.tells(Level::Story) {
-            self.tell("world", format!("the copies are no majority: {source} goes on alone"), None);
+            self.tell(
+                "world",
+                format!("the remaining copies are not a majority, so {source} goes on alone"),
+                None,
+            );
         }
         self.host(source).bootstraps_since = Some(self.now_ns);
         // Until another node votes, one disk is the majority.

@@ -195,7 +195,7 @@ impl World {
                 }
             }
             Event::Consensus(Consensus::MessageRefused { from, why }) => {
-                let what = format!("{slot} refuses a message of {from}, and {from} is sound: {why}");
+                let what = format!("{slot} refuses a message of {from}, although {from} is healthy: {why}");
                 self.judge.broken("refused", what);
             }
             Event::Consensus(Consensus::TornTailCut { .. }) => self.counts.torn_tails += 1,
@@ -239,8 +239,10 @@ impl World {
                 self.marks.set(Mark::PredecessorAwaited);
             }
             Event::ChainDiffers { slot: other, index } => {
-                self.judge
-                    .broken("chain", format!("{slot} finds that {other} has another chain at index {index}"));
+                self.judge.broken(
+                    "chain",
+                    format!("{slot} finds that the data of {other} differs from its own at entry {index}"),
+                );
             }
             Event::EntryRefused { .. } => {
                 if let Some((fault, _)) = self.hosts[slot.at()].bad_entry {
@@ -248,7 +250,12 @@ impl World {
                 }
             }
             Event::Diverged { index } => {
-                self.judge.broken("chain", format!("{slot} finds itself the odd one at index {index}"));
+                self.judge.broken(
+                    "chain",
+                    format!(
+                        "{slot} finds that its data differs from that of both other nodes at entry {index}"
+                    ),
+                );
             }
             Event::FilesReleased { slot: of, epoch } if !self.judge.silences.has_proof(slot, of, epoch) => {
                 self.judge.broken(

@@ -197,9 +197,9 @@ impl World {
             self.marks.set(Mark::AllDown);
         }
         if self.tells(Level::Story) {
-            let how = if death == Death::Kill { "its process is gone" } else { "its machine has no power" };
+            let how = if death == Death::Kill { "has lost its process" } else { "has lost its power" };
             let what = format!(
-                "{how}; of {} unsynced operations {} were lost and {} torn",
+                "{how}; of {} unsynced writes to its disk, {} were lost and {} torn",
                 loss.unsynced, loss.lost, loss.torn
             );
             self.tell(slot.to_string(), what, None);

@@ -87,7 +87,7 @@ fn first_cause(states: &States, services: &[ServiceReading]) -> String {
     let standing = if faults.is_empty() {
         String::new()
     } else {
-        format!(" These faults stand: {}.", faults.join("; "))
+        format!(" These faults are active: {}.", faults.join("; "))
     };
     format!(
         "A new client gets this: {}.{standing}",
@@ -108,7 +108,7 @@ fn servers(states: &States, services: &[ServiceReading]) -> String {
     };
 
     let own = (!own.is_empty()).then(|| format!("Plait serves {} {place}.", list(&own)));
-    let faults = (!states.view.faults.is_empty()).then(|| "A fault stands.".to_owned());
+    let faults = (!states.view.faults.is_empty()).then(|| "A fault is active.".to_owned());
     states.reports.iter().map(Report::sentence).chain(own).chain(faults).collect::<Vec<_>>().join(" ")
 }
 
@@ -144,15 +144,15 @@ fn nodes(states: &States, level: Level) -> String {
         3 if level == Level::Good => {
             format!("Available: all three nodes serve{led}. {}", findings::outlook(&states.accounts))
         }
-        3 => format!("Available, but impaired: all three nodes serve{led}, and a fault stands."),
-        2 => format!("Available on {on}{led}: {others}. One more failure stops it."),
+        3 => format!("Available, but impaired: all three nodes serve{led}, and a fault is active."),
+        2 => format!("Available on {on}{led}: {others}. One more failure stops the cluster."),
         1 => format!(
-            "Not available: {on} alone is no majority; {others}. What is on two disks is safe; two nodes are needed to go on."
+            "Not available: {on} alone is no majority; {others}. Confirmed writes are safe on two disks, but the cluster needs two nodes to go on."
         ),
         _ if view.nodes.iter().any(|node| node.exit_code == Some(DIRECTORY_GONE) && !node.state.up()) => {
             format!("Not available: {others}.")
         }
-        _ => format!("Not available: {others}. What they have stored is on their disks."),
+        _ => format!("Not available: {others}. The nodes' data is still on their disks."),
     }
 }
 

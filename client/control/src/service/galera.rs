@@ -155,7 +155,7 @@ impl Provider for Galera {
         let report = states.report(Service::Sql)?;
         if report.split_off().contains(&slot) {
             let found = format!(
-                "Galera has a split brain: {slot} is a Primary component of its own. Both sides confirm writes, and they never meet again."
+                "Galera has a split brain: {slot} is a Primary component of its own. Both sides confirm writes, and Galera never merges them."
             );
             let next = format!(
                 "save what only {slot} has, and give its rows up: {} && {}",
@@ -168,7 +168,7 @@ impl Provider for Galera {
         let health = &report.nodes[slot.at()];
         if health.is_inconsistent() {
             let found = format!(
-                "{slot} is Inconsistent: its rows differ from the others', so Galera has put it out."
+                "{slot} is Inconsistent: its rows differ from the others', so Galera has excluded it from the cluster."
             );
             let restart = format!(
                 "{} && {}",

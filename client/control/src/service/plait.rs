@@ -43,7 +43,7 @@ fn withholds_entry(states: &States) -> Option<String> {
     };
     if let Some(slot) = states.cluster.slots().iter().find(has_full_disk) {
         return Some(format!(
-            "The disk of {slot} is full. The node ends at the next write, so none was tried."
+            "The disk of {slot} is full. The node ends at the next write, so no write was tried."
         ));
     }
 
@@ -146,7 +146,7 @@ fn broken_chain(ctx: &Context, states: &States) -> Option<Finding> {
         about: "sql",
         serious: true,
         found: format!(
-            "The rows of {slot} differ from those of another node: their hash chains do, at the same seqno."
+            "The rows of {slot} differ from those of another node: their hash chains differ at the same seqno."
         ),
         next: Some(format!("report this defect of Plait, and fill {slot} again: {}", refill(ctx, slot))),
     })

@@ -3,7 +3,7 @@
 
 use plait_world::plan::{FaultKind, PROFILES, Plan, Point};
 use plait_world::run::{Report, Verdict};
-use plait_world::world::story::Line;
+use plait_world::world::story::{Level, Line};
 use plait_world::zoo::Bug;
 use serde_json::json;
 
@@ -12,8 +12,9 @@ use serde_json::json;
 const FULL_NS: u64 = 400_000_000;
 const NEAR_NS: u64 = 4_000_000_000;
 
-/// Prints the report of a run. `again` is the command that repeats the run.
-pub fn report(plan: &Plan, report: &Report, again: &str, short: bool, as_json: bool) {
+/// Prints the report of a run. `again` is the command that repeats the run. Without a `level`, only the end of its
+/// story is printed.
+pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, as_json: bool) {
     if as_json {
         let mut value = serde_json::to_value(report).expect("a report is JSON");
         value["plan"] = serde_json::to_value(plan).expect("a plan is JSON");
@@ -42,8 +43,16 @@ pub fn report(plan: &Plan, report: &Report, again: &str, short: bool, as_json: b
     if !report.story.is_empty() {
         println!("\nwhat happened");
         let end_ns = report.violations.first().map_or(u64::MAX, |v| v.at_ns);
-        let lines: Vec<&Line> = report.story.iter().filter(|l| !short || matters(l, end_ns)).collect();
-        lines.iter().for_each(|line| println!("{line}"));
+        let lines: Vec<&Line> =
+            report.story.iter().filter(|l| level.is_some() || matters(l, end_ns)).collect();
+        for line in &lines {
+            // With `--events`, each event keeps its name and all its facts.
+            if level == Some(Level::Events) {
+                println!("{line}");
+            } else {
+                println!("{}", in_words(line));
+            }
+        }
         if lines.len() < report.story.len() {
             println!("({} of {} lines; all of them with --story)", lines.len(), report.story.len());
         }
@@ -77,6 +86,11 @@ pub fn report(plan: &Plan, report: &Report, again: &str, short: bool, as_json: b
     if report.verdict == Verdict::Invalid {
         println!("\nreplay: {again} --story");
     }
+}
+
+/// The line of a story, with a node's event as a sentence.
+pub fn in_words(line: &Line) -> Line {
+    Line { what: plait_report::stories::sentence(&line.who, &line.what), ..line.clone() }
 }
 
 fn matters(line: &Line, end_ns: u64) -> bool {

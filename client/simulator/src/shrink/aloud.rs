@@ -21,13 +21,13 @@ pub fn tell(plan: &Plan) -> Result<Vec<String>, OurBug> {
     if skipped > 0 {
         lines.push(format!("({skipped} earlier lines are left out; `replay --story` shows all)"));
     }
-    lines.extend(told.iter().skip(skipped).map(|line| line.to_string()));
+    lines.extend(told.iter().skip(skipped).map(|line| crate::cli::show::in_words(line).to_string()));
     Ok(lines)
 }
 
 /// True for faults, node stops and starts, elections, and answers to clients.
 fn is_told(line: &Line) -> bool {
-    let by_node = ["starts", "stops itself", "its process", "its machine", "cannot use"];
+    let by_node = ["starts", "stops itself", "has lost its", "cannot use"];
     let events = [
         "elected",
         "stepped_down",

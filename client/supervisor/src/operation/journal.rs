@@ -64,7 +64,7 @@ pub fn read<T: DeserializeOwned>(path: &Path, then: &str) -> Res<Option<T>> {
 }
 
 const THEN: &str =
-    "then `plait status` shows whether a fault stands, and the last operation can be run again";
+    "then `plait status` shows whether a fault is active, and the last operation can be run again";
 
 impl Entry {
     pub(super) fn of<T: Stored>(place: &Place, value: &T) -> Entry {

@@ -108,9 +108,9 @@ pub fn restarts_in_a_row(restarts: u32, began: u64) -> u32 {
 impl std::fmt::Display for End {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match (self.code, self.signal) {
-            (Some(0), _) => f.write_str("ended in good order"),
-            (Some(2), _) => f.write_str("exit code 2 (its configuration has no meaning)"),
-            (Some(UNFIT), _) => f.write_str("exit code 5 (its surroundings are not fit)"),
+            (Some(0), _) => f.write_str("exit code 0 (a clean shutdown)"),
+            (Some(2), _) => f.write_str("exit code 2 (its configuration is not valid)"),
+            (Some(UNFIT), _) => f.write_str("exit code 5 (the machine lacks something that it needs)"),
             (Some(6), _) => f.write_str("exit code 6 (it can't start from what is on its disk)"),
             (Some(DEFECT), _) => f.write_str("exit code 70 (a defect of Plait)"),
             (Some(OUT_OF_MEMORY), None) => f.write_str("exit code 71 (out of memory)"),
@@ -120,7 +120,9 @@ impl std::fmt::Display for End {
             (Some(DIRECTORY_GONE), _) => {
                 f.write_str("exit code 74 (its data directory was deleted or replaced)")
             }
-            (Some(RESEED), _) => f.write_str("exit code 75 (moved its state aside to be filled anew)"),
+            (Some(RESEED), _) => {
+                f.write_str("exit code 75 (it has moved its data aside, to get a new copy from the others)")
+            }
             (Some(code), _) => write!(f, "exit code {code}"),
             (None, Some(6)) => f.write_str("signal 6 (abort: a broken invariant; see its log)"),
             (None, Some(9)) => f.write_str("signal 9 (SIGKILL)"),

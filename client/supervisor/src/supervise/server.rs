@@ -267,8 +267,8 @@ impl Supervisor {
             {
                 let standing: Vec<&str> = state.faults.iter().map(|fault| fault.id.as_str()).collect();
                 let why = match standing.as_slice() {
-                    [] => "no fault stands".to_owned(),
-                    list => format!("these stand: {}", list.join(", ")),
+                    [] => "no fault is active".to_owned(),
+                    list => format!("these faults are active: {}", list.join(", ")),
                 };
                 let fail = Fail::state(format!("there is no fault '{id}'"), why);
                 return Err(match nearest(id, standing) {
@@ -283,8 +283,11 @@ impl Supervisor {
         let faults: Vec<String> = healed.iter().map(|fault| fault.id.clone()).collect();
         faults.iter().for_each(|id| self.aims.taps.heal(id));
         let list: Vec<String> = healed.iter().map(|fault| format!("{} ({})", fault.id, fault.text)).collect();
-        let text =
-            if list.is_empty() { "no fault stood".into() } else { format!("healed {}", list.join(", ")) };
+        let text = if list.is_empty() {
+            "there was no fault to heal".into()
+        } else {
+            format!("healed {}", list.join(", "))
+        };
         log(&text);
         // The event comes before its effects, or a story would place the recovery inside the fault.
         self.event("faults_healed", None, vec![("faults", faults.join(", "))]);

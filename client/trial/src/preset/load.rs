@@ -106,7 +106,7 @@ pub async fn load(
         }
         let reads = count(looks.yes);
         let kept = match work {
-            Work::Bank { .. } => format!("no confirmed payment was lost, and the total was right in all {reads} looks"),
+            Work::Bank { .. } => format!("no confirmed payment was lost, and the total was right in all {reads} reads"),
             Work::Counter { .. } => format!("no confirmed addition was lost, and none of {reads} reads was too old"),
         };
         let mut verdict = judge(&**audit.borrow(), &tally, &held, Verdict { kept, ..Verdict::default() });
@@ -212,7 +212,7 @@ fn judge(audit: &dyn Audit, tally: &Tally, held: &Held, mut verdict: Verdict) ->
         .extend(found.iter().map(|(why, nodes)| format!("{why} (at the end, on {})", nodes.join(", "))));
 
     if !held.agree() {
-        verdict.violations.push("the nodes do not hold the same at the end".into());
+        verdict.violations.push("the nodes do not hold the same data at the end".into());
     }
     if held.chains_equal == Some(false) {
         verdict.violations.push("the hash chains of two nodes differ at the same seqno".into());

@@ -73,5 +73,5 @@ fn a_snapshot_counts_for_all_below_it() {
 #[test]
 fn nobody_answers_before_it_has_applied() {
     let mut acks = Acks::default();
-    assert!(acks.yes(n1(), 7, 6, 3).is_err_and(|why| why.contains("applied only 6")));
+    assert!(acks.yes(n1(), 7, 6, 3).is_err_and(|why| why.contains("applied only the writes up to 6")));
 }
