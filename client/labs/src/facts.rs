@@ -8,7 +8,7 @@ use plait_control::events;
 use plait_control::fail::Fail;
 use plait_control::ops::{files, sessions};
 use plait_control::slot::Slot;
-use plait_lesson::facts::{self, Figures, Found, at, text};
+use plait_lesson::facts::{self, Evidence, Found, at, text};
 use plait_library::Admin;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -19,14 +19,20 @@ const TRAIL_MAX: Duration = Duration::from_secs(2);
 /// Number of the newest writes that a check can see.
 const WRITES_MAX: u32 = 1024;
 
-/// Judges a check, and adds the figures that it keeps. Both results say what was seen, and where.
-pub(crate) async fn judge(sitting: &Sitting, check: &Check, figures: &mut Figures) -> Result<String, String> {
+/// Judges a check, and adds to the evidence. Both results say what was seen, and where.
+pub(crate) async fn judge(
+    sitting: &Sitting,
+    check: &Check,
+    evidence: &mut Evidence,
+) -> Result<String, String> {
     if let Some(wanted) = &check.answer {
-        return facts::answer(check, wanted, sitting.state.answer.as_deref(), figures);
+        return facts::answer(check, wanted, sitting.state.answer.as_deref(), &evidence.figures);
     }
+    evidence.is_due(check)?;
+
     let events = events::read(&sitting.ctx.place, sitting.state.ready_us);
     let (place, found) = documents(sitting, check, &events).await?;
-    facts::weigh(check, &place, found, &events, figures)
+    facts::weigh(check, &place, found, &events, evidence)
 }
 
 /// The name of a check's source, and its documents, oldest first.

@@ -12,7 +12,7 @@ use plait_control::process::Process;
 use plait_control::programs::sibling;
 use plait_control::slot::Slot;
 use plait_control::text::quoted;
-use plait_lesson::facts::Figures;
+use plait_lesson::facts::Evidence;
 use plait_lesson::record::{Ran, Shown};
 use rustix::process::Signal;
 use serde_json::Value;
@@ -194,7 +194,8 @@ impl Runner {
         if let Some(check) = step.until.as_ref().filter(|_| ran.as_expected)
             && let Err(why) = until(sitting, check, patience).await
         {
-            (ran.as_expected, ran.output) = (false, format!("{}\nwaited in vain: {why}", ran.output));
+            (ran.as_expected, ran.output) =
+                (false, format!("{}\nthe expected effect did not come: {why}", ran.output));
         }
         Ok(ran)
     }
@@ -203,7 +204,7 @@ impl Runner {
 async fn until(sitting: &Sitting, check: &Check, patience: Duration) -> Result<(), String> {
     let deadline = Instant::now() + patience;
     loop {
-        match facts::judge(sitting, check, &mut Figures::new()).await {
+        match facts::judge(sitting, check, &mut Evidence::default()).await {
             Err(_) if Instant::now() < deadline => tokio::time::sleep(LOOK_EVERY).await,
             result => return result.map(drop),
         }

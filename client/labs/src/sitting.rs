@@ -15,8 +15,9 @@ use plait_control::ops::{console, down, failover, status, up};
 use plait_control::ports::{self, BLOCK, Block};
 use plait_control::service::Services;
 use plait_control::slot::Slot;
+use plait_control::supervise::talk::Pids;
 use plait_control::{account, events, text};
-use plait_lesson::facts::Figures;
+use plait_lesson::facts::{Evidence, Figures};
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -116,7 +117,7 @@ impl Sitting {
         if lab.needs_playground() {
             return Err(Fail::usage(
                 format!("{} runs only in the playground", lab.id),
-                "it stops the time between two messages",
+                "its steps stop the time, which a real cluster can't do",
             )
             .next("open it there: plait play"));
         }
@@ -195,6 +196,11 @@ impl Sitting {
         up::up(&ctx, &options, None).await?.out.map_or(Ok(()), Err)
     }
 
+    /// True if the supervisor of the lab's cluster runs.
+    pub fn is_up(&self) -> bool {
+        Pids::read(&self.ctx.place).supervisor.is_some_and(|process| process.alive())
+    }
+
     /// The lab's cluster, or its second one.
     pub(crate) fn cluster(&self, is_integration: bool) -> Context {
         if is_integration { integration(&self.ctx) } else { self.ctx.clone() }
@@ -241,12 +247,13 @@ impl Sitting {
         };
         let chosen = answers.iter().enumerate().position(is_it).ok_or_else(|| {
             let why = format!("the question has the answers a to {}", letter(answers.len() - 1));
-            Fail::usage(format!("'{choice}' is no answer"), why).next("for example: plait lab predict a")
+            Fail::usage(format!("'{choice}' is not one of the answers"), why)
+                .next("for example: plait lab predict a")
         })?;
         if let Some(first) = self.state.prediction.filter(|first| *first != chosen) {
             return Err(Fail::state(
                 format!("you have predicted ({})", letter(first)),
-                "a prediction stays as it was; a wrong one fails no check",
+                "a prediction can't be changed; you can pass the lab with a wrong one",
             )
             .next("go on: plait lab check"));
         }
@@ -266,7 +273,7 @@ impl Sitting {
     pub fn answer(&mut self, text: &str) -> Res<()> {
         if text.chars().count() > ANSWER_CHARS_MAX || !self.lab.checks().any(|check| check.answer.is_some()) {
             let why = format!("only some labs ask for an answer, of at most {ANSWER_CHARS_MAX} characters");
-            return Err(Fail::usage("this answer is not taken", why).next("see the steps: plait lab show"));
+            return Err(Fail::usage("this answer is not accepted", why).next("see the steps: plait lab show"));
         }
         self.state.answer = Some(text.trim().to_owned());
         self.save()
@@ -300,10 +307,10 @@ impl Sitting {
             next: predicted.is_none().then(|| "plait lab predict LETTER".to_owned()),
             seen: predicted.unwrap_or_else(|| "none so far".to_owned()),
         }];
-        let (mut figures, steps) = (Figures::new(), self.steps().await?);
+        let (mut evidence, steps) = (Evidence::default(), self.steps().await?);
         // The checks would give the answer away.
         for check in self.lab.checks().filter(|_| !steps.is_empty()) {
-            let result = facts::judge(self, check, &mut figures).await;
+            let result = facts::judge(self, check, &mut evidence).await;
             let next =
                 check.step.and_then(|number| steps.get(number - 1)).filter(|_| result.is_err()).map(|step| {
                     let how = step.sql.as_ref().or(step.command.as_ref()).unwrap_or(&step.say);
@@ -316,7 +323,7 @@ impl Sitting {
                 next,
             });
         }
-        Ok((all, figures))
+        Ok((all, evidence.figures))
     }
 
     /// Judges all checks, and keeps the result for `plait lab export`.

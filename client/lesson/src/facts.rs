@@ -1,5 +1,5 @@
 //! Finds out whether a check holds. Each source gives JSON documents about the lab's cluster, and the newest one that
-//! meets all conditions is the evidence.
+//! meets all conditions is the evidence. A check can also demand an order in time, with `after` and `around`.
 
 use crate::lab::Check;
 use crate::record::Entry;
@@ -10,11 +10,44 @@ use std::collections::BTreeMap;
 
 pub type Figures = BTreeMap<String, String>;
 
+/// The results of the checks so far, which later checks and the ending use.
+#[derive(Default)]
+pub struct Evidence {
+    pub figures: Figures,
+    /// The documents that have passed each check with a name. A check that has failed has no entry.
+    named: BTreeMap<String, Vec<Found>>,
+}
+
+impl Evidence {
+    /// Fails if the check refers to one that has failed. Its source must not be asked then: a node that refuses the
+    /// question would count as a node that has refused the learner.
+    pub fn is_due(&self, check: &Check) -> Result<(), String> {
+        match check.after.iter().chain(&check.around).find(|name| !self.named.contains_key(*name)) {
+            Some(name) => Err(format!("not checked yet, because {name} is missing")),
+            None => Ok(()),
+        }
+    }
+
+    fn of(&self, name: &str) -> &[Found] {
+        self.named.get(name).map_or(&[], Vec::as_slice)
+    }
+}
+
 /// A document, and the time that it covers, in microseconds since 1970.
 pub struct Found {
     document: Value,
     from_us: u64,
     to_us: u64,
+}
+
+impl Found {
+    fn is_after(&self, other: &Found) -> bool {
+        other.from_us < self.from_us && other.to_us <= self.from_us
+    }
+
+    fn is_around(&self, other: &Found) -> bool {
+        (self.from_us..=self.to_us).contains(&other.from_us)
+    }
 }
 
 pub fn at(us: u64, document: Value) -> Found {
@@ -107,7 +140,7 @@ pub fn answers(given: &str, wanted: &str, any: bool) -> bool {
 
 /// Judges the learner's answer.
 pub fn answer(check: &Check, wanted: &str, given: Option<&str>, figures: &Figures) -> Result<String, String> {
-    let given = given.ok_or("no answer is written down")?;
+    let given = given.ok_or("you have given no answer yet")?;
     let is_known = crate::rules::names(wanted).all(|name| figures.contains_key(name));
     let is_right = is_known && answers(given, &fill(wanted, |name| figures.get(name).cloned()), check.any);
     if is_right {
@@ -117,39 +150,67 @@ pub fn answer(check: &Check, wanted: &str, given: Option<&str>, figures: &Figure
     }
 }
 
-/// Judges a check by the documents of its source, and adds the figures that it keeps. Both results say what was seen.
+/// Judges a check by the documents of its source, and adds to the evidence. Both results say what was seen.
 pub fn weigh(
     check: &Check,
     place: &str,
     mut found: Vec<Found>,
     events: &[Event],
-    figures: &mut Figures,
+    evidence: &mut Evidence,
 ) -> Result<String, String> {
+    if found.is_empty() {
+        return Err(format!("{place}: none so far"));
+    }
+    keep_timely(check, &mut found, events, evidence).map_err(|why| format!("{place}: {why}"))?;
+
+    let (passing, failing): (Vec<Found>, Vec<Found>) =
+        found.into_iter().partition(|one| meets(check, &one.document).is_ok());
+    let newest = &passing.last().or(failing.last()).expect("a document is left").document;
+    let seen = meets(check, newest).map_err(|why| format!("{place}: {why}"))?;
+
+    for (name, path) in &check.keep {
+        evidence.figures.insert(name.clone(), text(&get(newest, path)));
+    }
+    if let Some(name) = &check.name {
+        evidence.named.insert(name.clone(), passing);
+    }
+    Ok(format!("{place}: {}", if seen.is_empty() { "found" } else { &seen }))
+}
+
+/// Keeps the documents whose time fits `during`, `after` and `around`. Fails if none is left.
+fn keep_timely(
+    check: &Check,
+    found: &mut Vec<Found>,
+    events: &[Event],
+    evidence: &Evidence,
+) -> Result<(), String> {
     if let Some(kind) = &check.during {
-        let faults: Vec<_> =
-            plait_story::incidents(events).into_iter().filter(|one| is_of_kind(one, kind)).collect();
-        let any = !found.is_empty();
-        found.retain(|f| {
+        let mut faults = plait_story::incidents(events);
+        faults.retain(|fault| is_of_kind(fault, kind));
+        found.retain(|one| {
             faults
                 .iter()
-                .any(|fault| fault.from_us <= f.to_us && f.from_us <= fault.to_us.unwrap_or(u64::MAX))
+                .any(|fault| fault.from_us <= one.to_us && one.from_us <= fault.to_us.unwrap_or(u64::MAX))
         });
-        if any && found.is_empty() {
-            return Err(format!("{place}: none while a fault of the kind '{kind}' stood"));
+        if found.is_empty() {
+            return Err(format!("none during a fault of the kind '{kind}'"));
         }
     }
-    let mut newest = None;
-    for Found { document, .. } in found.iter().rev() {
-        match meets(check, document) {
-            Ok(seen) => {
-                figures
-                    .extend(check.keep.iter().map(|(name, path)| (name.clone(), text(&get(document, path)))));
-                return Ok(format!("{place}: {}", if seen.is_empty() { "found" } else { &seen }));
-            }
-            Err(why) => drop(newest.get_or_insert(why)),
+
+    if let Some(name) = &check.after {
+        found.retain(|one| evidence.of(name).iter().any(|other| one.is_after(other)));
+        if found.is_empty() {
+            return Err(format!("none came after {name}"));
         }
     }
-    Err(format!("{place}: {}", newest.as_deref().unwrap_or("none so far")))
+
+    if let Some(name) = &check.around {
+        found.retain(|one| evidence.of(name).iter().any(|other| one.is_around(other)));
+        if found.is_empty() {
+            return Err(format!("none was under way at the time of {name}"));
+        }
+    }
+    Ok(())
 }
 
 /// The JSON of stories calls a pause `frozen`, and a lab may do so too.

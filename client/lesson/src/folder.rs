@@ -55,11 +55,7 @@ pub fn find(name: &str, more: Option<&Path>) -> Res<Lab> {
         return read(if path.ends_with("lab.toml") { path.parent().unwrap_or(path) } else { path }, None);
     }
     let labs = every(more)?;
-    let short = |lab: &'_ Lab| lab.id.split_once('-').map_or(lab.id.clone(), |(_, rest)| rest.to_owned());
-    let is_it = |lab: &&Lab| {
-        lab.id == name || short(lab) == name || name.parse().is_ok_and(|n| lab.number() == Some(n))
-    };
-    match labs.iter().rfind(is_it) {
+    match labs.iter().rfind(|lab| lab.is_named(name)) {
         Some(lab) => Ok(lab.clone()),
         None if path.join("lab.toml").exists() => read(path, None),
         None => {
@@ -67,9 +63,8 @@ pub fn find(name: &str, more: Option<&Path>) -> Res<Lab> {
                 format!("there is no lab '{name}'"),
                 "a lab is named by its number, its id or its folder",
             );
-            let names: Vec<String> = labs.iter().map(short).collect();
             let near =
-                nearest(name, names.iter().map(String::as_str)).map(|near| format!("did you mean {near}?"));
+                nearest(name, labs.iter().map(Lab::short_id)).map(|near| format!("did you mean {near}?"));
             Err(near.into_iter().fold(fail, Fail::next).next("list them: plait lab ls"))
         }
     }

@@ -28,6 +28,16 @@ impl Lab {
         self.id.split('-').next()?.parse().ok()
     }
 
+    /// The id without its number, as in `minority`.
+    pub fn short_id(&self) -> &str {
+        self.id.split_once('-').map_or(&self.id, |(_, rest)| rest)
+    }
+
+    /// True for its id, its id without the number, and its number, as in `3` or `03`.
+    pub fn is_named(&self, name: &str) -> bool {
+        self.id == name || self.short_id() == name || name.parse().is_ok_and(|n| self.number() == Some(n))
+    }
+
     pub fn title(&self) -> &str {
         self.plan.title.get_ref()
     }
@@ -189,6 +199,12 @@ pub struct Check {
     pub integration: bool,
     /// A kind of fault that must have stood at the document's time.
     pub during: Option<String>,
+    /// The name by which later checks refer to the documents that pass this one, as in `the backup`.
+    pub name: Option<String>,
+    /// The name of an earlier check. The document must begin after one of that check's documents has ended.
+    pub after: Option<String>,
+    /// The name of an earlier check. One of that check's documents must begin while this document lasts.
+    pub around: Option<String>,
     pub is: Option<Value>,
     pub above: Option<Value>,
     pub below: Option<Value>,

@@ -111,12 +111,26 @@ impl Record {
     }
 }
 
-/// Writes results as Markdown. Everything that a lab or a learner wrote stands in code blocks, so it stays text.
+/// Makes one line of Markdown that shows this text as it is.
+fn escaped(text: &str) -> String {
+    let mut line = String::new();
+    for sign in text.chars() {
+        if "\\`*_~[]<>&#".contains(sign) {
+            line.push('\\');
+        }
+        line.push(if sign.is_control() { ' ' } else { sign });
+    }
+    line
+}
+
+/// Writes results as Markdown. Everything that a lab or a learner wrote is escaped or in a code block, so it stays text.
 pub fn report(records: &[Record]) -> String {
     let passed = records.iter().filter(|record| record.passed).count();
     let mut text = format!("# Plait labs: {passed} of {} passed\n", records.len());
     for record in records {
-        text += if record.passed { "\n## Passed\n" } else { "\n## Not finished\n" };
+        let state = if record.passed { "passed" } else { "not finished" };
+        text += &format!("\n## Lab {}: {} ({state})\n", escaped(&record.id), escaped(&record.title));
+
         let mut part = |head: &str, lines: Vec<String>| {
             if !lines.is_empty() {
                 text += &format!("\n{head}\n\n");
@@ -127,13 +141,7 @@ pub fn report(records: &[Record]) -> String {
             }
         };
         let how = if record.solved_by_plait { "plait lab solve" } else { "the learner" };
-        part(
-            "Lab",
-            vec![
-                format!("{}: {}", record.id, record.title),
-                format!("steps done by {how}; hints used: {}", record.hints),
-            ],
-        );
+        part("Work", vec![format!("steps done by {how}; hints used: {}", record.hints)]);
         part(
             "Question and prediction",
             [record.question.clone()].into_iter().chain(record.prediction.clone()).collect(),

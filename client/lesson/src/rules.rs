@@ -185,8 +185,9 @@ pub fn check(plan: &Plan) -> Result<(), (usize, String)> {
                 .and_then(|()| step(one))
         })?;
     }
-    for one in &plan.checks {
+    for (index, one) in plan.checks.iter().enumerate() {
         at(one, |one| {
+            order(one, &plan.checks[..index])?;
             let fits = plan.integration && one.sql.is_some();
             must(!one.integration || fits, "`integration` needs `integration = true` at the top, and `sql`")?;
             must(!one.say.is_empty(), "a check needs `say`, a sentence for the learner")?;
@@ -218,7 +219,28 @@ fn step(step: &Step) -> Result<(), String> {
         return Err("`sql` needs a `node`; `node` and `session` are only for `sql`".to_owned());
     }
     step.plait.as_deref().map(words).transpose()?;
-    step.until.as_ref().map_or(Ok(()), fact)
+    step.until.as_ref().map_or(Ok(()), |until| order(until, &[]).and_then(|()| fact(until)))
+}
+
+/// Checks `name`, `after` and `around`, given the checks above this one.
+fn order(check: &Check, earlier: &[Spanned<Check>]) -> Result<(), String> {
+    let named =
+        |name: &String| earlier.iter().map(Spanned::get_ref).find(|it| it.name.as_ref() == Some(name));
+
+    if check.answer.is_some() && [&check.name, &check.after, &check.around].iter().any(|key| key.is_some()) {
+        return Err("an `answer` has no time, so it can't have `name`, `after` or `around`".to_owned());
+    }
+    if let Some(name) = check.name.as_ref().filter(|name| named(name).is_some()) {
+        return Err(format!("an earlier check has the name '{name}' too"));
+    }
+
+    for name in check.after.iter().chain(&check.around) {
+        let other = named(name).ok_or_else(|| format!("no earlier check has the name '{name}'"))?;
+        if other.real.is_some() && other.real != check.real {
+            return Err(format!("'{name}' counts on only one side, so this check needs the same `real`"));
+        }
+    }
+    Ok(())
 }
 
 fn fact(check: &Check) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! Tests of reading labs and of comparing facts. `tests/it/labs.rs` runs the labs on real clusters.
 
 use crate::lab::Check;
+use crate::record::Entry;
 use crate::{facts, folder, rules};
 use serde_json::json;
 use std::path::Path;
@@ -79,6 +80,9 @@ fn a_bad_lab_is_refused_with_its_line() {
         ("node = \"n2\"", "node = \"n4\"", 18),
         ("node = \"n2\"", "", 15),
         ("is = { value = 2 }", "above = { value = \"x\" }", 15),
+        ("is = { value = 2 }", "after = \"nothing\"", 15),
+        ("is = { value = 2 }", "name = \"itself\"\naround = \"itself\"", 15),
+        ("say = \"Do it.\"", "until = { event = \"elected\", after = \"the kill\" }", 11),
     ] {
         let why = parse(GOOD.replace(good, bad).as_bytes()).expect_err(bad);
         assert!(why.contains(&format!("lab.toml, line {line}: ")), "{bad}: {why}");
@@ -122,6 +126,64 @@ fn a_report_keeps_a_learners_text_as_text() {
     let record = crate::Record { commands: vec!["a\n<script>\r# b".into()], ..crate::Record::default() };
     let report = crate::report(&[record]);
     assert!(report.contains("\n    a\n    <script>\n    # b\n"), "{report}");
+}
+
+#[test]
+fn a_report_heads_each_lab_by_its_name() {
+    let (id, title) = ("04-mine".to_owned(), "A <b>\n# [c](d)".to_owned());
+    let report = crate::report(&[crate::Record { id, title, passed: true, ..crate::Record::default() }]);
+    assert!(report.contains("\n## Lab 04-mine: A \\<b\\> \\# \\[c\\](d) (passed)\n"), "{report}");
+}
+
+#[test]
+fn a_lab_is_named_by_its_number_or_its_id() {
+    let labs = folder::every(None).expect("they can be read");
+    for name in ["4", "04", "leader-dies", "04-leader-dies"] {
+        let named: Vec<&str> = labs.iter().filter(|lab| lab.is_named(name)).map(|lab| &*lab.id).collect();
+        assert_eq!(named, ["04-leader-dies"], "{name}");
+    }
+}
+
+/// Judges checks in turn. Each command in the journal has one word, and its first and last microsecond.
+fn judged(checks: &[&str], journal: &[(&str, u64, u64)]) -> (Result<String, String>, facts::Figures) {
+    let entry = |&(word, from_us, to_us): &(&str, u64, u64)| Entry {
+        words: vec![word.to_owned()],
+        from_us,
+        to_us,
+        exit: 0,
+        result: json!({ "began": from_us }),
+    };
+
+    let (mut evidence, mut last) = (facts::Evidence::default(), Ok(String::new()));
+    for text in checks {
+        let check: Check = toml::from_str(text).expect("a check");
+        let (place, found) =
+            facts::recorded(&check, &[], || journal.iter().map(entry).collect()).expect("a source");
+        last = evidence.is_due(&check).and_then(|()| facts::weigh(&check, &place, found, &[], &mut evidence));
+    }
+    (last, evidence.figures)
+}
+
+#[test]
+fn a_check_can_demand_an_order_in_time() {
+    let kill = "ran = 'kill'\nname = 'the kill'";
+    let after = "ran = 'load'\nafter = 'the kill'";
+    let around = "ran = 'load'\naround = 'the kill'\nkeep.began = 'began'";
+
+    for (load, is_after, is_around) in
+        [((1, 9), false, false), ((1, 15), false, true), ((15, 30), false, false), ((20, 30), true, false)]
+    {
+        let journal = [("kill", 10, 20), ("load", load.0, load.1)];
+        let passed = [after, around].map(|check| judged(&[kill, check], &journal).0.is_ok());
+        assert_eq!(passed, [is_after, is_around], "{load:?}");
+    }
+
+    // A later kill and a later load neither undo the experiment nor replace its figures.
+    let repeated = [("kill", 10, 20), ("load", 1, 30), ("kill", 40, 50), ("load", 60, 70)];
+    assert_eq!(judged(&[kill, around], &repeated).1["began"], "1");
+
+    let missing = judged(&[kill, after], &[("load", 1, 9)]).0;
+    assert_eq!(missing, Err("not checked yet, because the kill is missing".to_owned()));
 }
 
 #[test]

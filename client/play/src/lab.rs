@@ -5,7 +5,7 @@ use crate::run::Action;
 use crate::stage::{Hand, Later, Stage};
 use crate::{MS, SECOND, files, loads, nodes, sessions};
 use plait_base::Slot;
-use plait_lesson::facts::{self, Figures};
+use plait_lesson::facts::{self, Evidence, Figures};
 use plait_lesson::lab::{Check, Step, letter};
 use plait_lesson::record::{Checked, Listed, Shown};
 use plait_lesson::rules::fill;
@@ -217,10 +217,11 @@ pub async fn run(hand: &Hand, step: &Step) -> Value {
     let mut result = result.unwrap_or_else(|fail| json!({ "done": fail.to_string() }));
     let end_ns = hand.now() + UNTIL_NS_MAX;
     while let Some(check) = step.until.as_ref().filter(|_| as_expected)
-        && let Err(why) = judge(hand, check, &mut Figures::new()).await
+        && let Err(why) = judge(hand, check, &mut Evidence::default()).await
     {
         if hand.now() >= end_ns {
-            (as_expected, result["done"]) = (false, format!("waited in vain: {why}").into());
+            (as_expected, result["done"]) =
+                (false, format!("the expected effect did not come: {why}").into());
         }
         hand.sleep(ASK_EVERY_NS).await;
     }
@@ -229,11 +230,15 @@ pub async fn run(hand: &Hand, step: &Step) -> Value {
 
 /// It stops at the first check that fails: a question to a node lets time pass, which would spoil a pause.
 async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
-    let (lab, mut all, mut figures) = (sitting(hand).lab.clone(), Vec::<Checked>::new(), Figures::new());
+    let (lab, mut all, mut evidence) =
+        (sitting(hand).lab.clone(), Vec::<Checked>::new(), Evidence::default());
     for check in lab.checks() {
         let is_due = all.iter().all(|earlier| earlier.passed);
-        let result =
-            if is_due { judge(hand, check, &mut figures).await } else { Err("not looked at yet".to_owned()) };
+        let result = if is_due {
+            judge(hand, check, &mut evidence).await
+        } else {
+            Err("not checked yet, because an earlier check has failed".to_owned())
+        };
         all.push(Checked {
             say: check.say.clone(),
             passed: result.is_ok(),
@@ -241,7 +246,7 @@ async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
             next: None,
         });
     }
-    (all, figures)
+    (all, evidence.figures)
 }
 
 /// The name of a check's source and its document, if the cluster must be asked for that.
@@ -268,10 +273,12 @@ async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
     }
 }
 
-async fn judge(hand: &Hand, check: &Check, figures: &mut Figures) -> Result<String, String> {
+async fn judge(hand: &Hand, check: &Check, evidence: &mut Evidence) -> Result<String, String> {
     if let Some(wanted) = &check.answer {
-        return facts::answer(check, wanted, sitting(hand).answer.as_deref(), figures);
+        return facts::answer(check, wanted, sitting(hand).answer.as_deref(), &evidence.figures);
     }
+    evidence.is_due(check)?;
+
     let asked = ask(hand, check).await.map_err(|fail| format!("{}: {}", fail.what, fail.why))?;
     let (now_ns, ready_us) = (hand.now(), sitting(hand).ready_us);
     hand.stage().watch.tell_turned_away(now_ns);
@@ -287,5 +294,5 @@ async fn judge(hand: &Hand, check: &Check, figures: &mut Figures) -> Result<Stri
                 facts::writes(&stage.watch.trails(&stage.world, usize::MAX), table, ready_us),
             )
         });
-    facts::weigh(check, &place, found, events, figures)
+    facts::weigh(check, &place, found, events, evidence)
 }
