@@ -18,7 +18,7 @@ fn a_dump_shows_its_progress_and_warns_before_the_memory_is_full() {
     assert!(fits.contains(": 50 %, about ") && !fits.contains("not fit"), "{fits}");
 
     let said = load("", 200).refused(1).err;
-    let (_, warning) = said.split_once("will probably not fit: by its first ").expect(&said);
+    let (_, warning) = said.split_once("will probably not fit: judging by its first ").expect(&said);
     let (percent, rest) = warning.split_once(" %").expect("a share");
     assert!(percent.parse::<u32>().expect("a number") < 20, "{said}");
     assert!(rest.contains("1114") && rest.matches("--real sql").count() == 2, "{said}");

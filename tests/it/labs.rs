@@ -215,12 +215,60 @@ fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone()
     learner.plait(&["lab", "reset"]).ok();
     learner.plait(&["lab", "export"]).ok();
     let report = std::fs::read_to_string(learner.home.join("plait-labs.md")).expect("the export");
-    for part in ["1 of 1 passed", "(b) No.", "plait sql n2 -e", "[x] It is there.", "hints used: 1"] {
+    for part in [
+        "1 of 1 passed",
+        "## Lab first: Mine \\<b\\> (passed)",
+        "(b) No.",
+        "plait sql n2 -e",
+        "[x] It is there.",
+        "hints used: 1",
+    ] {
         assert!(report.contains(part), "{part} is missing in {report}");
     }
     learner.plait(&["lab", "export", "lab/cluster.toml"]).refused(7);
     let kept = learner.plait(&["sql", "--name", "lab", "-e", "SELECT n FROM precious", "--json"]).ok().json();
     assert_eq!(kept["results"][0]["rows"], serde_json::json!([[7]]));
+}
+
+#[test]
+fn a_command_for_the_default_cluster_mentions_the_lab_that_runs() {
+    let learner = Learner::new("mention");
+    learner.plait(&["lab", "start", "3"]).ok();
+
+    for (words, advice) in [
+        (&["status"][..], "For the lab: plait --name lab status"),
+        (&["kill", "leader"], "For the lab: plait --name lab kill leader"),
+        (&["cut", "n2|n1,n3", "--json"], "For the lab: plait --name lab cut 'n2|n1,n3'"),
+        (&["start", "all"], "For the lab: plait --name lab start all"),
+        (&["down"], "To end the lab: plait lab reset"),
+    ] {
+        let ran = learner.plait(words);
+        assert!(ran.err.contains("Lab 03-minority runs") && ran.err.matches(advice).count() == 1, "{ran}");
+    }
+    assert_eq!(learner.plait(&["status", "--json"]).json()["schema"], "plait.error/1");
+
+    learner.plait(&["--name", "lab", "kill", "all"]).ok();
+    let started = learner.plait(&["--name", "lab", "start", "all"]).ok();
+    assert!(!started.err.contains("Lab 03"), "{started}");
+    assert!(
+        started.out.contains("n1 is ready after") && started.out.contains("n2 is ready after"),
+        "{started}"
+    );
+
+    learner.plait(&["--name", "lab", "down"]).ok();
+    let quiet = learner.plait(&["status"]);
+    assert!(!quiet.err.contains("Lab 03"), "{quiet}");
+}
+
+#[test]
+fn a_check_of_the_lab_does_not_count_as_a_refused_client() {
+    let learner = Learner::new("refusal");
+    learner.plait(&["lab", "start", "3"]).ok();
+    learner.plait(&["lab", "predict", "a"]).ok();
+    learner.plait(&["--name", "lab", "cut", "n2|n1,n3"]).ok();
+
+    let checked = learner.check(1, "during the cut");
+    assert_eq!(checked["checks"][5]["seen"], "not checked yet, because the refusal is missing", "{checked}");
 }
 
 mod long {

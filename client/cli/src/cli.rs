@@ -49,7 +49,7 @@ pub struct Cli {
     pub verb: Verb,
 }
 
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct Global {
     /// Name of the cluster, if you have several
     #[arg(
@@ -161,7 +161,7 @@ pub enum Verb {
         #[arg(long)]
         refill: bool,
     },
-    /// Stop a node or a unit in order (SIGTERM)
+    /// Shut a node or a unit down cleanly (SIGTERM)
     Stop {
         /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
         node: Slot,
@@ -236,7 +236,7 @@ pub enum Verb {
         #[arg(long)]
         before_answer: bool,
     },
-    /// Take the disks of nodes that don't run, as if they were lost; their files are kept aside
+    /// Simulate lost disks on nodes that don't run; their files are moved aside
     Wipe {
         /// One node or several: n2, or n2,n3
         nodes: faults::Nodes,
@@ -279,12 +279,12 @@ pub enum Verb {
         #[arg(long, short)]
         follow: bool,
     },
-    /// Tell what each fault did, what clients noticed, and why that is safe
+    /// Explain what each fault did, what clients noticed, and why that is safe
     Explain {
         /// Only faults from the last SPAN, for example 10m
         #[arg(long, value_name = "SPAN", value_parser = faults::span)]
         since: Option<Duration>,
-        /// Number of faults to tell, the newest ones
+        /// Number of faults to explain, the newest ones
         #[arg(long, short = 'n', default_value_t = 3)]
         faults: usize,
     },

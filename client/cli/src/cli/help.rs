@@ -3,6 +3,9 @@
 use super::Cli;
 use clap::{Command, CommandFactory};
 
+/// The title of the group whose commands make or undo faults.
+pub(super) const FAULTS: &str = "Break and mend";
+
 /// Each command that is not hidden stands in exactly one group.
 pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     (
@@ -10,7 +13,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
         &["up", "status", "console", "sql", "kill", "start", "explain", "lab", "play", "down"],
     ),
     (
-        "Break and mend",
+        FAULTS,
         &[
             "stop",
             "pause",

@@ -8,7 +8,7 @@ use std::ffi::OsString;
 use std::process::ExitCode;
 
 /// The words of the command line, without the program and the global options.
-fn words(line: &[OsString]) -> Vec<String> {
+pub(super) fn words(line: &[OsString]) -> Vec<String> {
     let grammar = Cli::command();
     let mut all = line.iter().skip(1).map(|word| word.to_string_lossy().into_owned());
     let mut words = Vec::new();

@@ -1,8 +1,9 @@
 //! Runs the commands that one typed line stands for, and makes one result and one exit code of them.
 
 use super::typed::{self, Words};
-use super::{Cli, Verb, complete, finish, help, parse_words, refuse, run};
+use super::{Cli, Verb, complete, finish, help, journal, parse_words, refuse, run};
 use crate::say;
+use crate::verb::lab;
 use clap::Command;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::status;
@@ -24,6 +25,13 @@ pub(super) fn main() -> Result<ExitCode, ExitCode> {
     // Any leader will do to check the line, and to learn which cluster it means.
     let (mut lines, names_a_role) = parse(&words, &grammar, Slot::ALL[0])?;
     let say = lines[0].cli.global.say();
+    let verb = typed::verb(&words, &grammar).map_or("", |(_, verb)| verb.get_name());
+    if may_be_meant_for_a_lab(verb)
+        && let Ok(ctx) = lines[0].cli.global.clone().ctx()
+    {
+        lab::mention(&ctx, &journal::words(&words));
+    }
+
     if names_a_role {
         let leader = complete(leader(lines.swap_remove(0).cli)).map_err(|fail| finish(say, Err(fail)))?;
         lines = parse(&words, &grammar, leader)?.0;
@@ -46,9 +54,14 @@ pub(super) fn main() -> Result<ExitCode, ExitCode> {
             }
         }
     }
-    let verb = typed::verb(&words, &grammar).map_or("", |(_, verb)| verb.get_name());
     say.result(verb, serde_json::json!({ "results": results }), String::new);
     Ok(code)
+}
+
+/// True for `status`, `down`, and the commands that make or undo a fault.
+fn may_be_meant_for_a_lab(verb: &str) -> bool {
+    let is_fault = help::GROUPS.iter().any(|(title, verbs)| *title == help::FAULTS && verbs.contains(&verb));
+    is_fault || ["kill", "start", "status", "down"].contains(&verb)
 }
 
 /// Parses all commands before any of them runs. The flag is true if they depend on `leader`.

@@ -96,8 +96,7 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
         // This is not read as all links of the node, because the shell also leaves it of `n1>n3` without quotes.
         ("cut" | "slow" | "drop" | "throttle", [node]) => {
             if let Ok(slot) = node.parse::<Slot>() {
-                let why =
-                    "a link has two ends, and the shell takes | and > away unless they are between quotes";
+                let why = "a link has two ends, and the shell removes | and > unless they are between quotes";
                 return Err(Fail::usage(format!("'{node}' is not a link"), why)
                     .next(format!("all links of {slot}: {slot}-{}", listed(slot.others())))
                     .next("all links of the leader: leader-followers")

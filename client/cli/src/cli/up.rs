@@ -24,7 +24,7 @@ struct Typed {
     /// Number of nodes of a new cluster: 3, or 1 [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<u8>,
-    /// End the cluster when this process ends; a cluster that is made now is removed then
+    /// End the cluster when this process ends; if this command creates the cluster, its data is removed too
     #[arg(long, value_name = "PID")]
     owner: Option<u32>,
     #[command(flatten)]

@@ -53,7 +53,7 @@ pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]
         }
         _ if !valid.is_empty() => format!("it must be one of {}", valid.join(", ")),
         (Some(usage), None) => format!("usage: {usage}"),
-        (None, None) => "the command line has no meaning as it stands".to_owned(),
+        (None, None) => "plait does not understand this command line".to_owned(),
     };
     let (command, path) = innermost(grammar, words);
     let near = match context(ContextKind::InvalidSubcommand).first() {

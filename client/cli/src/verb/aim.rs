@@ -10,15 +10,15 @@ use serde_json::json;
 enum What {
     /// The server never sees the request, and the connection is closed
     RequestLost,
-    /// The server does it, and the connection is closed before the answer
+    /// The server runs the request, and the connection is closed before the answer
     AnswerLost,
-    /// Its transaction is rolled back, with error 1213
+    /// The request's transaction is rolled back, with error 1213
     Conflict,
-    /// It gets error 1047 or READONLY, and so do the later ones of its connection
+    /// The request gets error 1047 or READONLY, and so do all later requests of its connection
     Refused,
-    /// The server does it and answers, and its node is killed
+    /// The server runs the request and answers, and then its node is killed
     Kill,
-    /// Makes no fault; ends with 0 if the newest aimed fault, or the named one, has hit, and otherwise with 1
+    /// Makes no fault; ends with 0 if the newest aimed fault, or the named one, has fired, and otherwise with 1
     Fired,
 }
 
@@ -38,7 +38,9 @@ pub struct AimArgs {
 async fn fired(ctx: &Ctx, id: Option<&str>) -> Res<()> {
     let aim::Hit { id, request } = aim::hit(&ctx.control(), id).await?;
     let document = json!({ "faults": [id], "request": request });
-    ctx.say.result("aim-fired", document, || format!("{} {id} has fired, at: {request}", ctx.say.tick()));
+    ctx.say.result("aim-fired", document, || {
+        format!("{} {id} has fired at this request: {request}", ctx.say.tick())
+    });
     Ok(())
 }
 
@@ -56,6 +58,6 @@ pub(super) async fn run(ctx: &Ctx, AimArgs { what, text, nth, cache }: AimArgs) 
         aim::make(&ctx.control(), Aim { failure, service, matching: text.unwrap_or_default(), nth }).await?;
 
     let (assert, undo) = (ctx.command("aim fired"), ctx.command(&format!("heal {}", done.faults.concat())));
-    super::fault::shown(ctx, "aim", &done, format!(" See whether it has hit: {assert}. Undo it: {undo}"));
+    super::fault::shown(ctx, "aim", &done, format!(" See whether it has fired: {assert}. Undo it: {undo}"));
     Ok(())
 }

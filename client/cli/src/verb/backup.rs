@@ -142,7 +142,8 @@ fn counts(counts: &Value) -> String {
 }
 
 fn left_out(sentences: &[String]) -> String {
-    let head = "All rows come back, but not what follows; correct or drop it:\n".to_owned();
+    let head =
+        "A restore brings back all rows, but not these definitions. Correct them, or drop them:\n".to_owned();
     let lines = sentences.iter().map(|sentence| format!("  {sentence}\n"));
     (!sentences.is_empty()).then_some(head).into_iter().chain(lines).collect()
 }
@@ -152,7 +153,7 @@ fn instants(is_one_instant: bool) -> &'static str {
     if is_one_instant {
         ""
     } else {
-        "With real services, the database, the cache and the files are not from one instant.\n"
+        "With real services, the database, the cache and the files are each copied at a different instant.\n"
     }
 }
 
@@ -176,7 +177,7 @@ async fn make(ctx: &Ctx, repository: &Repository, prunes: bool) -> Res<()> {
             created.left_out.iter().chain(&created.caveats).map(|it| format!("  {it}\n")).collect();
         let (id, key) = (&created.backup.id, new_key(repository, created.has_new_key));
         format!(
-            "The backup {id} is stored: {}.\nIt has {bytes}, and {added} were new.\n{}{notes}{key}",
+            "The backup {id} is stored: {}.\nIts size is {bytes}; {added} of that were not in earlier backups.\n{}{notes}{key}",
             counts(&created.counts),
             instants(created.backup.is_one_instant)
         )
@@ -277,7 +278,7 @@ async fn bring_back(ctx: &Ctx, repository: &Repository, which: &str, options: &r
         text += &format!("  SQL       port {}\n", done.up.cluster.block().door());
         if let Some(aside) = &done.aside {
             let aside = text::quoted(&aside.to_string_lossy());
-            text += &format!("  replaced  is kept; to look into it: plait up --name {name} --data-dir {aside} --port-base PORT\n");
+            text += &format!("  replaced  the old cluster is kept; to start it: plait up --name {name} --data-dir {aside} --port-base PORT\n");
         }
         if !done.left_out.is_empty() {
             text += &format!("\n{}", left_out(&done.left_out));

@@ -46,8 +46,8 @@ fn checked(mut words: Vec<String>) -> Res<Vec<String>> {
     let typed = words.join(" ");
     if !TRIALS.iter().any(|trial| words.iter().take(trial.len()).eq(trial.iter())) {
         return Err(Fail::usage(
-            format!("'{typed}' is no trial"),
-            "those are drill, site drill, load, probe and chaos live",
+            format!("'{typed}' is not a trial"),
+            "the trials are drill, site drill, load, probe and chaos live",
         )
         .next("plait compare drill kill"));
     }

@@ -37,8 +37,10 @@ pub async fn run(ctx: &Ctx, verb: &ConfigVerb) -> Res<()> {
             let chosen: Vec<&Line> = match key {
                 None => lines.iter().collect(),
                 Some(key) => vec![lines.iter().find(|line| line.key.key == *key).ok_or_else(|| {
-                    let fail =
-                        Fail::usage(format!("there is no key `{key}`"), "no node and no cluster has it");
+                    let fail = Fail::usage(
+                        format!("there is no key `{key}`"),
+                        "it is not a setting of the nodes or of the cluster",
+                    );
                     match nearest(key, lines.iter().map(|line| line.key.key.as_str())) {
                         Some(near) => fail.next(format!("did you mean `{near}`?")),
                         None => fail.next(ctx.command("config show")),

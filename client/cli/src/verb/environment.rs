@@ -212,7 +212,11 @@ fn deployed(done: &Deployed) -> String {
 }
 
 fn rolled_back(done: &RolledBack) -> String {
-    let code = if done.has_switched { " again" } else { "; the last deploy never replaced it" };
+    let code = if done.has_switched {
+        " again"
+    } else {
+        ", as before: the last deploy did not get as far as replacing that code"
+    };
     let data = match &done.restore {
         Some(restore) => format!(
             "To return to the data from before that deploy, and set aside all that was written since:\n  {restore}"

@@ -22,7 +22,7 @@ pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
     };
     let (on, kind) = (fault.on(), if let Target::Node(_) = target { "node" } else { "unit" });
     ctx.say.result(fault.word(), json!({ kind: on, "done": done.text }), || {
-        let stays = if let Fault::Pause(_) = fault { "so" } else { "down" };
+        let stays = if let Fault::Pause(_) = fault { "paused" } else { "down" };
         let cure = ctx.command(&format!("{} {on}", fault.cure()));
         format!("{} {}. It stays {stays} until {cure}.", ctx.say.tick(), done.text)
     });
@@ -38,7 +38,7 @@ pub(super) fn shown(ctx: &Ctx, verb: &str, done: &Done, hint: String) {
             let late = if pending.is_empty() {
                 String::new()
             } else {
-                format!("\n! {pending} does not answer; it takes effect there when it does")
+                format!("\n! {pending} does not answer. The change takes effect there when it answers again")
             };
             format!("{} {}.{hint}{late}", ctx.say.tick(), done.text)
         },
@@ -53,7 +53,7 @@ pub async fn cut(ctx: &Ctx, links: &str) -> Res<()> {
     let not_cut: Vec<&str> = servers.map(|(_, name)| name).collect();
     if !not_cut.is_empty() {
         ctx.say.note(&format!(
-            "the site's {} servers are not cut off from each other; to lose one, pause it: {}",
+            "the cut does not separate the site's {} servers; to make one unreachable, pause it: {}",
             not_cut.join(" and "),
             ctx.command(&format!("pause n1/{}", not_cut[0]))
         ));

@@ -56,7 +56,7 @@ pub enum FilesVerb {
     Df,
     /// Show who has locked a file
     Locks { path: String },
-    /// Show how many contents each node still has to fetch from the others
+    /// Show how many file contents each node still has to fetch from the others
     Heal {
         /// Accepted as in GlusterFS; nodes heal by themselves, so the command only ever shows the state
         #[arg(value_parser = ["info"])]
@@ -94,7 +94,7 @@ async fn on_node(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
         FilesVerb::Mv { from, to } => {
             let rename = wire::RenameRequest { from: from.clone(), to: to.clone() };
             client.rename(rename).await.map_err(|status| refused(&status))?;
-            done(ctx, &format!("{from} is {to} now"))
+            done(ctx, &format!("{from} was renamed to {to}"))
         }
         FilesVerb::Rm { path, recursive } => {
             let remove = wire::RemoveRequest { path: path.clone(), recursive: *recursive };
@@ -103,12 +103,12 @@ async fn on_node(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
                 let full = status.message().ends_with("the directory is not empty");
                 if full { fail.next(ctx.command(&format!("files rm --recursive {path}"))) } else { fail }
             })?;
-            done(ctx, &format!("{path} is removed"))
+            done(ctx, &format!("{path} was removed"))
         }
         FilesVerb::Mkdir { path, parents } => {
             let make = wire::MakeDirectoryRequest { path: path.clone(), parents: *parents };
             client.make_directory(make).await.map_err(|status| refused(&status))?;
-            done(ctx, &format!("{path} is made"))
+            done(ctx, &format!("The directory {path} was created"))
         }
         FilesVerb::Stat { path } => stat(ctx, client, path).await,
         FilesVerb::Df => df(ctx, client).await,

@@ -36,7 +36,7 @@ pub struct HostsArgs {
     /// Set a key of the nodes' configuration, as in limits.lease=500ms
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Give a directory that exists what `plait attach` needs; makes a new admin.key if there is none
+    /// Add the files that `plait attach` needs to an existing directory; makes a new admin.key if there is none
     #[arg(long, value_name = "DIR", conflicts_with_all = ["host1", "out", "dir", "program", "user", "port_base", "set"])]
     update: Option<PathBuf>,
 }

@@ -5,6 +5,7 @@ use crate::say::{self, print_line};
 use clap::{Args, Subcommand};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::console;
+use plait_control::text::quoted;
 use plait_labs::{Ran, Record, Shown, Sitting, letter, markup};
 use serde_json::json;
 use std::io::Write;
@@ -57,7 +58,7 @@ pub enum LabVerb {
         #[arg(required = true)]
         text: Vec<String>,
     },
-    /// Look whether the lab is done: exit code 0 if it is, 1 if not
+    /// Check whether the lab is done: exit code 0 if it is, 1 if not
     Check,
     /// Give the next hint
     Hint,
@@ -74,6 +75,25 @@ pub enum LabVerb {
         #[arg(default_value = "plait-labs.md")]
         file: PathBuf,
     },
+}
+
+/// Tells a learner who may have forgotten `--name lab` that a lab runs. `words` is the command, without global options.
+pub(crate) fn mention(ctx: &Ctx, words: &[String]) {
+    if ctx.place.name != "default" {
+        return;
+    }
+    let Some(sitting) = Sitting::current(&ctx.control()).ok().filter(Sitting::is_up) else { return };
+
+    let advice = if words.first().is_some_and(|verb| verb == "down") {
+        "To end the lab: plait lab reset".to_owned()
+    } else {
+        let words: Vec<String> = words.iter().map(|word| quoted(word)).collect();
+        format!("For the lab: {} {}", sitting.ctx.program(), words.join(" "))
+    };
+    let (id, cluster) = (&sitting.lab.id, &sitting.ctx.place.name);
+    ctx.say.note(&format!(
+        "Lab {id} runs on the cluster '{cluster}', but this command is for 'default'.\n  {advice}"
+    ));
 }
 
 async fn start(ctx: &Ctx, name: Option<String>, labs: Option<&Path>, is_real: bool) -> Res<()> {
@@ -100,7 +120,7 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
         LabVerb::Answer { text } => {
             current()?.answer(&text.join(" "))?;
             ctx.say.result("lab-answer", json!({ "answer": text.join(" ") }), || {
-                "It is written down. Now: plait lab check".into()
+                "Your answer is saved. Now: plait lab check".into()
             });
         }
         LabVerb::Check => {
@@ -232,7 +252,7 @@ fn checked(ctx: &Ctx, record: &Record) -> String {
         );
     }
     let (Some(explanation), Some(ending)) = (&record.explanation, &record.ending) else {
-        return text + "\nNot done yet. For help: plait lab hint";
+        return text + "\nThe lab is not done yet. For help: plait lab hint\nTo begin again: plait lab start";
     };
     let judged = match record.predicted_right {
         Some(true) => format!("Your prediction was right: {explanation}"),
@@ -275,7 +295,7 @@ async fn export(ctx: &Ctx, file: &Path) -> Res<()> {
         Fail::unfit(format!("can't write {}", file.display()), e.to_string()).next("name another file")
     })?;
     ctx.say.result("lab-export", json!({ "file": file, "labs": records }), || {
-        format!("{} {} has your labs.", ctx.say.tick(), file.display())
+        format!("{} The results of your labs are written to {}.", ctx.say.tick(), file.display())
     });
     Ok(())
 }

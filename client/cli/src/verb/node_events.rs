@@ -52,7 +52,7 @@ pub async fn run(ctx: &Ctx, node: Option<Slot>, since: u64, follow: bool) -> Res
         match async { Admin::connect(&socket, ANSWER_MAX).await?.events(since, follow).await }.await {
             Ok(stream) => drop(streams.insert(slot, stream.map_while(Result::ok))),
             Err(why) if node.is_some() => {
-                return Err(Fail::state(format!("{slot} does not tell its events"), why)
+                return Err(Fail::state(format!("{slot} does not send its events"), why)
                     .next(format!("read them from its files: {}", ctx.command(&format!("events {slot}")))));
             }
             Err(why) => silent.push(format!("{slot}: {why}")),

@@ -22,7 +22,7 @@ pub async fn off(ctx: &Ctx, target: &str, before_answer: bool) -> Res<()> {
         _ => ctx.command("up"),
     };
     ctx.say.result("power-off", json!({ "nodes": slots, "done": done.text }), || {
-        format!("{} {}.\n  back: {back}", ctx.say.tick(), done.text)
+        format!("{} {}.\n  to bring the power back: {back}", ctx.say.tick(), done.text)
     });
     Ok(())
 }

@@ -69,9 +69,8 @@ fn open(path: &Path) -> Res<Box<dyn BufRead>> {
     };
     let head = input.fill_buf().map_err(failed)?;
     if let Some((_, command)) = PACKED.iter().find(|(mark, _)| head.starts_with(mark)) {
-        return Err(
-            unread("it is packed, and not with gzip".into()).next(format!("{command} FILE | plait risks -"))
-        );
+        return Err(unread("it is compressed, but not with gzip".into())
+            .next(format!("{command} FILE | plait risks -")));
     }
     Ok(if head.starts_with(b"\x1f\x8b") {
         Box::new(BufReader::new(MultiGzDecoder::new(input)))

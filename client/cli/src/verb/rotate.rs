@@ -36,7 +36,7 @@ pub async fn run(ctx: &Ctx, args: RotateArgs) -> Res<()> {
         let tick = ctx.say.tick();
         if let Some(slot) = progress.out {
             return format!(
-                "{tick} {slot} is out. One more failure stops the cluster.\n  next: {}",
+                "{tick} {slot} is out of service. If one more node fails, the cluster stops.\n  next: {}",
                 ctx.command("rotate")
             );
         }

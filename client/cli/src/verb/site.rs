@@ -222,8 +222,8 @@ async fn get(ctx: &Ctx, typed: &str) -> Res<ExitCode> {
     let (took, cache, cdn, node) =
         (began.elapsed(), page.header("x-cache"), page.header("x-cdn"), page.header("x-served-by"));
     let source = match cache {
-        "HIT" => format!("{cdn} had it"),
-        "STALE" => format!("{cdn} had an old copy"),
+        "HIT" => format!("{cdn} has answered from its cache"),
+        "STALE" => format!("{cdn} has answered with an old copy from its cache"),
         _ if node.is_empty() => "no node has answered".to_owned(),
         _ => format!("{node} has answered through {cdn}"),
     };

@@ -149,7 +149,7 @@ async fn execute(
         Err(error) => error,
     };
     let (code, what) = match error.outcome() {
-        Outcome::Unknown => (Code::Unknown, "does not know whether this was done"),
+        Outcome::Unknown => (Code::Unknown, "does not know whether this statement took effect"),
         _ => (Code::Invalid, "refused"),
     };
     let fail = Fail::new(code, format!("{slot} {what}: {shown}"), error.to_string());

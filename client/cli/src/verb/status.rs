@@ -32,6 +32,7 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
         if terminal {
             // Moves the cursor to the top left corner and clears the screen.
             print!("\x1b[H\x1b[2J");
+            super::lab::mention(ctx, &["status", "--watch"].map(str::to_owned));
         }
         once(ctx).await?;
         tokio::select! {
@@ -68,7 +69,7 @@ fn site(ctx: &Ctx, units: &[talk::UnitView]) -> String {
     let running = all.clone().filter(|unit| unit.state == NodeState::Running).count();
     match all.count() {
         0 => String::new(),
-        all => format!("\nOf the site's {all} units, {running} run: {}", ctx.command("site status")),
+        all => format!("\n{running} of the site's {all} units run. See them: {}", ctx.command("site status")),
     }
 }
 

@@ -93,7 +93,7 @@ fn text(say: &Say, swept: &Swept) -> String {
         );
         text.extend(swept.unconfirmed.iter().take(LISTED_MAX).map(|case| row("", &format!("if {case}"))));
         let more = swept.unconfirmed.len().saturating_sub(LISTED_MAX) as u64;
-        text.extend((more > 0).then(|| row("", &format!("and in {}", counted(more, "more case")))));
+        text.extend((more > 0).then(|| row("", &format!("and also in {}", counted(more, "more case")))));
     }
 
     text += &row("not shown", &swept.outside);

@@ -37,7 +37,7 @@ pub(crate) fn by_chance(ctx: &Ctx) -> (&'static str, String) {
     (
         "not shown",
         format!(
-            "these faults came at chance moments; to fail each request in turn: {}",
+            "these faults came at random moments; to make each request fail in turn: {}",
             ctx.command("sweep")
         ),
     )
@@ -74,10 +74,16 @@ pub fn text(say: &Say, ended: &Ended, own: Own) -> String {
     reasons.iter().for_each(|(reason, n)| row("", format!("{} {reason}", count(**n))));
     row("without answer", unanswered(tally.unknown, ended.document["unknown_done"].as_u64()));
     if tally.unsent > 0 {
-        row("not sent", format!("{}: their client had no connection, or still waited", count(tally.unsent)));
+        row(
+            "not sent",
+            format!(
+                "{}: their client had no connection, or was still waiting for an answer",
+                count(tally.unsent)
+            ),
+        );
     }
     let (half, most) = (say::span(tally.latency(50.0)), say::span(tally.latency(99.0)));
-    row("time for one", format!("half took up to {half}, 99 % up to {most}"));
+    row("latency", format!("half took up to {half}, 99 % up to {most}"));
     row("longest pause", pause(tally.pause, ended.cause.as_ref()));
     own.figures.into_iter().for_each(|(name, value)| row(name, value));
     row("ran on", ended.document["covers"].as_str().unwrap_or_default().to_owned());
@@ -90,9 +96,9 @@ fn unanswered(unknown: u64, done: Option<u64>) -> String {
     match (unknown, done) {
         (0, _) => "0".to_owned(),
         (n, None) => count(n),
-        (n, Some(done)) if done == n => format!("{}; all of them turned out done", count(n)),
-        (n, Some(0)) => format!("{}; none of them was done", count(n)),
-        (n, Some(done)) => format!("{}; {} turned out done, {} not", count(n), count(done), count(n - done)),
+        (n, Some(done)) if done == n => format!("{}; all of them were committed", count(n)),
+        (n, Some(0)) => format!("{}; none of them was committed", count(n)),
+        (n, Some(done)) => format!("{}; {} committed, {} not", count(n), count(done), count(n - done)),
     }
 }
 
@@ -102,7 +108,7 @@ mod tests {
 
     #[test]
     fn transactions_without_an_answer_are_explained() {
-        assert_eq!(unanswered(3, Some(3)), "3; all of them turned out done");
-        assert_eq!(unanswered(1_200, Some(1)), "1,200; 1 turned out done, 1,199 not");
+        assert_eq!(unanswered(3, Some(3)), "3; all of them were committed");
+        assert_eq!(unanswered(1_200, Some(1)), "1,200; 1 committed, 1,199 not");
     }
 }

@@ -60,7 +60,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
     });
     ctx.say.result("up", document, || {
         let verb = match (&up.out, up.already) {
-            (Some(_), _) => "is up on two nodes of three",
+            (Some(_), _) => "is up, but only two of its three nodes serve",
             (None, true) => "was up already, and all nodes answer",
             (None, false) if slots.len() == 1 => "is up, with one node; nothing is redundant",
             (None, false) => "is up",

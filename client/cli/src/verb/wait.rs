@@ -15,7 +15,12 @@ pub async fn run(ctx: &Ctx, what: What, node: Option<Slot>) -> Res<()> {
     let document = json!({ "for": word, "node": node, "took_s": took.as_secs_f64(), "compared": compared });
     ctx.say.result("wait", document, || {
         let compared: String = compared.iter().map(|what| format!("\n  in {what}")).collect();
-        format!("{} {word} after {}{compared}", ctx.say.tick(), say::span(took))
+        let state = match (what, node) {
+            (What::Equal, _) => "The nodes' data is equal".to_owned(),
+            (What::Down, _) | (_, None) => format!("The cluster is {word}"),
+            (_, Some(slot)) => format!("{slot} is {word}"),
+        };
+        format!("{} {state} after {}{compared}", ctx.say.tick(), say::span(took))
     });
     Ok(())
 }

@@ -85,7 +85,7 @@ pub(super) async fn put(ctx: &Ctx, client: &mut Client, from: &Path, to: &str) -
     });
     let written = client.write(tokio_stream::wrappers::ReceiverStream::new(queue)).await;
     if let Ok(error) = read_error.try_recv() {
-        return Err(failed(error).next(format!("{to} is as it was; correct the source, and try again")));
+        return Err(failed(error).next(format!("{to} is unchanged; correct the source, and try again")));
     }
     let entry = written.map_err(|status| refused(&status))?.into_inner();
     done(ctx, &format!("{to} has {}", say::bytes(entry.size)))

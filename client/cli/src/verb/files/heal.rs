@@ -79,7 +79,10 @@ fn show(ctx: &Ctx, mut document: Value, rows: Vec<Vec<String>>, lost: &Lost) -> 
             );
             text.extend(lost.paths.iter().map(|path| format!("  {}\n", path.escape_debug())));
             if let more @ 1.. = lost.files.saturating_sub(lost.paths.len() as u64) {
-                text += &format!("  and {} more, which are listed when these are gone\n", say::count(more));
+                text += &format!(
+                    "  and {} more, which are listed after you have repaired these\n",
+                    say::count(more)
+                );
             }
             text += "Reading the lost parts fails with EIO. Write these files again, or remove them.\n";
         }

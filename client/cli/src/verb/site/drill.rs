@@ -82,7 +82,7 @@ fn own(drill: &Drill) -> Own {
         ]
     });
     let pages = format!(
-        "{}, and the CDN had {} of them",
+        "{}, and the CDN answered {} of them from its cache",
         count(drill.pages as u64),
         count(drill.cached_pages as u64)
     );

@@ -36,7 +36,7 @@ impl<R: BufRead> Lines<R> {
             Err(error)
                 if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
             {
-                let why = "it begins as UTF-16, and does not go on so";
+                let why = "it begins as UTF-16, but a later part is not valid UTF-16";
                 Err(Fail::new(Code::Invalid, "the rest of the script is not run", why)
                     .next("save the file as UTF-8"))
             }

@@ -69,7 +69,7 @@ impl Progress {
         if limit > 0 && needed > limit {
             self.next_look = u64::MAX;
             ctx.say.note(&format!(
-                "this file will probably not fit: by its first {} %, the store will need {}, and may have {}; {LARGER}",
+                "this file will probably not fit: judging by its first {} %, the store will need {}, but its limit is {}; {LARGER}",
                 done * 100 / self.total,
                 bytes(needed),
                 bytes(limit)
