@@ -9,7 +9,7 @@ fn the_reference_page_lists_all_commands() {
     let mut groups: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for row in table::everything().filter(|row| row.subcommands.is_empty() && row.name != "help") {
         let name = table::full_name(table::number(row)).replace('|', " ").to_uppercase();
-        let line = format!("| `{name}` | {} |\n", row.summary.replace('|', "\\|"));
+        let line = format!("| `{name}` | {} |\n", row.summary.replace('|', "\\|").replace('<', "\\<"));
         groups.entry(catalog::of(row).group).or_default().push(line);
     }
     let mut page = "# Commands of the cache\n\n`just golden` writes this page from the table that also answers `COMMAND DOCS`. \
