@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { chromium } from "playwright-core";
+import playwright, { chromium } from "playwright-core";
 
 export const program = resolve(fileURLToPath(new URL("../..", import.meta.url)), process.env.PLAIT ?? "target/release/plait");
 export const PATIENCE_MS = 60000;
@@ -63,6 +63,12 @@ export class Cluster {
 export const launch = () => chromium.launch({
   executablePath: execFileSync("sh", ["-c", "command -v chromium"], { encoding: "utf8" }).trim(),
   args: ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+});
+
+// Debian's Firefox is driven through WebDriver BiDi. All names of hosts lead to this machine.
+export const launchFirefox = () => playwright._bidiFirefox.launch({
+  executablePath: execFileSync("sh", ["-c", "command -v firefox-esr || command -v firefox"], { encoding: "utf8" }).trim(),
+  firefoxUserPrefs: { "network.dns.forceResolve": "127.0.0.1" },
 });
 
 // Opens a page and waits until it shows the cluster. `page.troubles` collects errors, dialogs, and requests to other hosts.

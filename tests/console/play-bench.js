@@ -1,4 +1,4 @@
-// Measures the playground in Chromium: `node play-bench.js [MINUTES]`.
+// Measures the playground in Chromium: `node play-bench.js [MINUTES] [site]`. With `site`, `plait play` is left out.
 import { readFileSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
@@ -6,12 +6,12 @@ import { launch, open } from "./cluster.js";
 import { SITE, frameAt, runOf, serveNatively, serveSite } from "./playground.js";
 
 const minutes = Number(process.argv[2] ?? 60);
-const files = readdirSync(SITE, { recursive: true }).map((name) => join(SITE, name)).filter((path) => statSync(path).isFile()).map((path) => readFileSync(path));
+const files = readdirSync(SITE, { recursive: true }).filter((name) => !name.startsWith("manual")).map((name) => join(SITE, name)).filter((path) => statSync(path).isFile()).map((path) => readFileSync(path));
 const megabytes = (all) => (all.reduce((sum, bytes) => sum + bytes.length, 0) / 1e6).toFixed(1);
 console.log(`size: ${megabytes(files)} MB, and ${megabytes(files.map((bytes) => gzipSync(bytes)))} MB with gzip`);
 
 const [browser, site] = await Promise.all([launch(), serveSite()]);
-const page = await open(browser, site.address);
+const page = await open(browser, `${site.address}#seed=0`);
 console.log(`three nodes serve after ${await page.getAttribute("html", "data-ready")} ms`);
 
 await page.getByRole("button", { name: "Start a load" }).click();
@@ -49,10 +49,11 @@ await page.evaluate(async ([run, minutes]) => {
   }
 }, [JSON.stringify(runOf({}, [1.1, "load"])), minutes]);
 site.close();
+if (process.argv[3] === "site") await browser.close().then(() => process.exit());
 
 // The spare clusters of `plait play` need idle time, so this run goes at the page's own pace.
 const native = await serveNatively();
-await page.goto(native.address);
+await page.goto(`${native.address}#seed=0`);
 await page.getByRole("button", { name: "Start a load" }).click();
 const { run, at } = await page.evaluate(async () => {
   const { now, pause } = await import("./play/run.js");

@@ -1,14 +1,15 @@
-// Drives the playground in Chromium, from the static site and from `plait play`.
+// Drives the playground in Chromium and Firefox, from the static site and from `plait play`.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, test } from "node:test";
-import { gzipSync } from "node:zlib";
-import { eventually, launch, open, program } from "./cluster.js";
+import { gzipSync, inflateSync } from "node:zlib";
+import { eventually, launch, launchFirefox, open, program } from "./cluster.js";
 import { assertReadable } from "./layout.js";
 import { SITE, frameAt, linkTo, outcomeOf, runOf, serveNatively, serveSite } from "./playground.js";
+import { walkTour } from "./tour.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const scratch = mkdtempSync(join(tmpdir(), "plait-play-"));
@@ -55,32 +56,128 @@ async function copiedLink() {
   return page.evaluate(() => location.hash);
 }
 
+// On a phone, the three nodes, the newest entries, all marks and the step's text need no scrolling.
+async function assertInView(step) {
+  const before = page.viewportSize();
+  await page.setViewportSize({ width: 390, height: 740 });
+  const below = await page.evaluate(() => [...document.querySelectorAll("#tour, #logs, .marked")]
+    .filter((one) => one.getBoundingClientRect().bottom + scrollY > innerHeight).map((one) => one.id || one.className));
+  assert.deepEqual(below, [], `step ${step}`);
+  await page.setViewportSize(before);
+}
+
 for (const [host, colorScheme] of [["site", "light"], ["native", "dark"]]) {
-  test(`one key leads through an election and a conflict (${host})`, async () => {
+  test(`each claim of the tour holds at its step (${host})`, async () => {
     await visit("", host, { colorScheme });
-    await shows("#sentence", "all three nodes");
-    await assertReadable(page, `play-${colorScheme}`);
-    while ((await page.evaluate(() => document.activeElement.id)) !== "tour-next") await page.keyboard.press("Tab");
-    const next = async () => [await page.keyboard.press("Enter"), await page.waitForSelector("#tour-next[aria-disabled=false]")];
-    await next();
-    await shows("#node-n1 .role", "killed");
-    for (const [title, role] of [["n2 → n3: pre-vote", "pre-candidate"], ["n3 → n2: pre-vote-answer", "pre-candidate"],
-      ["n2 → n3: vote-request", "candidate"], ["n3 → n2: vote", "candidate"], ["n2 → n3: entries", "leader"]]) {
-      await next();
-      assert.deepEqual([await textOf("#message h2"), await textOf("#node-n2 .role")], [title, role]);
-      assert.ok(await page.locator(".link.n2-n3").getByLabel(title, { exact: true }).isVisible(), title);
-      if (title.endsWith("request")) await assertReadable(page, `play-election-${colorScheme}`);
-    }
-    await next();
-    await shows("#conflict mark", /\d +winner > read_at\n/);
-    await shows("#session-B .transcript", "Error 1213");
-    await assertReadable(page, `play-conflict-${colorScheme}`);
+    await walkTour(page, async (step) => {
+      await assertReadable(page, `tour-${String(step).padStart(2, "0")}-${colorScheme}`);
+      await assertInView(step);
+    });
+
     await page.keyboard.press("Enter");
-    await shows("#sentence", "all three nodes");
+    assert.ok(await page.isHidden("#tour"));
     await press("Follow a new write on");
     await shows("#path", "n2 says yes to the client");
+    await assertReadable(page, `play-${colorScheme}`);
   });
 }
+
+test("the tour runs in Firefox", async () => {
+  const firefox = await launchFirefox();
+  try {
+    const own = await open(firefox, hosts.site.address);
+    await walkTour(own);
+    assert.deepEqual(own.troubles, []);
+  } finally {
+    await firefox.close();
+  }
+});
+
+test("a learner can leave a step of the tour, return to it, go back, and reload", async () => {
+  await visit("#tour=9");
+  const state = async () => [await textOf("#tour-words"), await textOf("#logs"), await page.evaluate(() => location.hash)];
+  const conflict = await state();
+  assert.ok(await page.isHidden("#cluster"));
+
+  await press("Show all controls");
+  await shows("#conflict mark", /\d +winner > read_at\n/);
+  await shows("#conflict h2", `entry ${await page.getAttribute("#entries tr:has(.refused)", "data-index")} is refused`);
+  await shows("#session-B .transcript", "Error 1213");
+  await assertReadable(page, "tour-all");
+
+  await done(press("Kill n2"));
+  await shows("#tour-words", "You have left");
+  assert.equal(await page.locator(".marked").count(), 0);
+  await press("Return to this step");
+  await eventually(async () => assert.deepEqual(await state(), conflict));
+
+  await done(press("Kill n3"));
+  await press("Next");
+  await shows("#tour h2", "The leader dies");
+  assert.deepEqual(await page.locator(".office").allTextContents(), ["killed", "follower", "follower"]);
+  await press("Previous");
+  await eventually(async () => assert.deepEqual(await state(), conflict));
+
+  await leaving(() => page.reload());
+  assert.deepEqual(await state(), conflict);
+});
+
+test("the keys lead through an election, by its messages and by its events", async () => {
+  const killed = linkTo({ run: runOf({}, [1.5, "kill n1"]), at: 1.501e9 });
+  await visit(killed);
+  await page.getByLabel("The kind of the next message").selectOption("of an election");
+  for (const [title, role] of [["n2 → n3: pre-vote", "pre-candidate"], ["n3 → n2: pre-vote-answer", "pre-candidate"],
+    ["n2 → n3: vote-request", "candidate"], ["n3 → n2: vote", "candidate"]]) {
+    await done(press("Next message"));
+    assert.deepEqual([await textOf("#message h2"), await textOf("#node-n2 .role")], [title, role]);
+    assert.ok(await page.locator(".link.n2-n3").getByLabel(title, { exact: true }).isVisible(), title);
+  }
+  await shows("#log-n3 .ballot", "term 2, vote: n2");
+  await assertReadable(page, "play-election");
+
+  for (const fault of ["kill n1", "cut n1"]) {
+    await visit(linkTo({ run: runOf({}, [1.5, fault]), at: 1.501e9 }));
+    const lines = [];
+    while (lines.length < 30 && !(await page.locator(".node:not(.n1) .role").allTextContents()).includes("leader")) {
+      await done(page.keyboard.press("e"));
+      lines.push(await textOf("#latest"));
+    }
+    assert.match(lines.join("\n"), /stands for election[^]*leads now/, fault);
+  }
+});
+
+test("a link has its version and fingerprint, and warns if it plays differently", async () => {
+  await visit(linkTo({ run: runOf({}, [2, "kill n1"]), at: 3e9 }));
+  await shows("#link", "older link has no fingerprint");
+  await press("Play");
+  await done(press("Start n1"));
+  const link = await copiedLink();
+  const place = JSON.parse(inflateSync(Buffer.from(link.slice("#run=".length), "base64url")));
+  assert.equal(`plait ${place.version}\n`, spawnSync(program, ["--version"], { encoding: "utf8" }).stdout);
+  assert.equal(place.fingerprint, await textOf("#fingerprint"));
+
+  for (const host of ["site", "native"]) {
+    await visit(link, host);
+    await shows("#link", "plays as it did for its author");
+    assert.ok(await page.isHidden("#differs"));
+  }
+
+  const otherRun = { ...place.run, setup: { seed: 1 } };
+  await visit(linkTo({ ...place, run: otherRun }));
+  await shows("#differs", "The link was changed");
+  await visit(linkTo({ ...place, run: otherRun, version: MARKUP }));
+  await shows("#differs", `open it in the playground of Plait ${MARKUP}`);
+  await assertReadable(page, "play-differs");
+});
+
+test("a command can be copied on a page that has no clipboard", async () => {
+  await visit("#seed=0");
+  await page.evaluate(() => delete Navigator.prototype.clipboard);
+  await press("Kill n3");
+  await shows("#outcome", "✓");
+  await press("Copy");
+  await shows("#outcome", "copy it with the keyboard");
+});
 
 test("a link replays to the same state on both hosts, and a branch leaves the old run in the history", async () => {
   await visit(linkTo({ run: runOf({ seed: 5 }, [2, "load"]), at: 25e9 }));
@@ -179,7 +276,7 @@ test("an instructor's lab opens from its files, as Windows saves them", async ()
 test("a challenge is won with faults, and its plan breaks the same promise in the simulator", async () => {
   await visit("#challenge=AckBeforeSync");
   await press("Write on n1");
-  await shows("#node-n1", "applied 7");
+  await shows("#log-n1", "commit index 7");
   await assertReadable(page, "play-challenge");
   assert.ok(await page.isHidden("#finding"));
   for (const name of ["Slow disk n2", "Slow disk n3", "Write on n1"]) await press(name);
@@ -228,6 +325,7 @@ test("a damaged or oversized link gets a clear message", async () => {
   const good = linkTo({ run: runOf({}, [2, "kill n1"]), at: 3e9 });
   await visit(good);
   for (const [hash, message] of [[good.slice(0, -6), "is damaged"], [`${good.slice(0, 30)}AAA${good.slice(33)}`, "is damaged"], ["#run=%", "is damaged"], [linkTo("null"), "is damaged"],
+    ["#tour=0", "is damaged"], [linkTo({ run: runOf({}), at: 0, fingerprint: {} }), "is damaged"],
     [linkTo(" ".repeat(1e8)), "too long"], [`#run=${"A".repeat(3e5)}`, "too long"], [linkTo({ run: { setup: {}, actions: [7] } }), "can't be played"],
     [`#lab=${encodeURIComponent(MARKUP)}`, `there is no lab '${MARKUP}'`]]) {
     await leaving(() => page.evaluate((hash) => (location.hash = hash), hash));

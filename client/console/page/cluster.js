@@ -87,7 +87,7 @@ export function showCluster(cluster) {
   if (standing.dataset.ids === ids) return;
   standing.dataset.ids = ids;
   const hadFocus = standing.contains(document.activeElement);
-  fill(standing, !ids && el("small", {}, "No fault of links, clocks or disks stands."), ...cluster.faults.flatMap((fault) =>
+  fill(standing, !ids && el("small", {}, "No link, clock or disk has a fault."), ...cluster.faults.flatMap((fault) =>
     [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
   if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
 }

@@ -66,9 +66,9 @@ export function offer(group, shows) {
   if (focused?.hidden) (wereHidden.find((one) => !one.hidden) ?? all.find((one) => !one.hidden))?.focus();
 }
 
-byId("copy").addEventListener("click", () => {
+byId("copy").addEventListener("click", async () => {
   getSelection()?.selectAllChildren(byId("command-text"));
-  navigator.clipboard.writeText(byId("command-text").textContent ?? "").then(
-    () => setText(byId("outcome"), "copied"),
-    () => setText(byId("outcome"), "marked; copy it with the keyboard"));
+  // A page that came over plain HTTP from another machine has no clipboard.
+  const isCopied = await navigator.clipboard?.writeText(byId("command-text").textContent ?? "").then(() => true, () => false);
+  setText(byId("outcome"), isCopied ? "copied" : "marked; copy it with the keyboard");
 });

@@ -24,7 +24,8 @@ const FILES: &[(&str, &str)] = files!(
     "style.css" "dom.js" "source.js" "commands.js" "cluster.js" "path.js" "ribbons.js" "timeline.js" "stories.js" "load.js"
     "sql.js" "labs.js" "play/index.html" "play/style.css" "play/main.js" "play/host.js" "play/worker.js" "play/module.js"
     "play/link.js" "play/run.js" "play/routes.js" "play/controls.js" "play/insides.js" "play/messages.js" "play/prompts.js"
-    "play/challenges.js" "play/sharing.js" "play/tour.js"
+    "play/challenges.js" "play/sharing.js" "play/tour.js" "play/tour-steps.js" "play/tour.css" "play/logs.js"
+    "play/logs.css" "play/traffic.js"
 );
 
 /// The WebAssembly module, if it is installed or built beside this program. It has the planted bugs, which a release

@@ -3,7 +3,7 @@
 use crate::game::Game;
 use crate::run::END_NS;
 use crate::stage::Stage;
-use crate::{challenge, faults, messages, nodes};
+use crate::{challenge, entries, faults, messages, nodes};
 use plait_base::Slot;
 use plait_replica::{CacheMode, Reads};
 use plait_words::faults::{rate_text, signed_text};
@@ -14,7 +14,6 @@ use plait_world::plan::FaultKind;
 use plait_world::world::net::Rule;
 use serde_json::{Value, json};
 
-const ENTRIES_SHOWN: usize = 7;
 const EVENTS_SHOWN: usize = 200;
 
 pub fn of(game: &Game, is_brief: bool) -> Value {
@@ -23,6 +22,7 @@ pub fn of(game: &Game, is_brief: bool) -> Value {
     let is_over = world.is_over() || stage.now() >= END_NS;
     let mut frame = json!({
         "at": stage.now(), "is_over": is_over, "insides": Slot::ALL.map(|slot| inside(stage, slot)), "messages": messages::json(stage),
+        "fingerprint": world.fingerprint(),
     });
     if is_brief && !is_over {
         return frame;
@@ -44,18 +44,25 @@ pub fn of(game: &Game, is_brief: bool) -> Value {
 /// A node's part in the protocol. Of a node that is down, only its disk is left.
 fn inside(stage: &Stage, slot: Slot) -> Value {
     let (world, now) = (&stage.world, stage.world.node_now(slot));
-    let inside = world.node(slot).and_then(|node| node.inside(now, ENTRIES_SHOWN as u64));
-    let Some((inside, status)) = inside.zip(world.look_at(slot).map(|look| look.status)) else {
-        let mut entries: Vec<(u64, u64)> = world.on_disk(slot).take(ENTRIES_SHOWN).collect();
-        entries.reverse();
-        return json!({ "role": null, "synced": entries.last().map_or(0, |last| last.0), "entries": entries });
+    let contents = |entries: &[(u64, u64)]| -> Value {
+        entries.iter().map(|(index, term)| stage.watch.entries.text(*index, *term)).collect()
     };
+
+    let inside = world.node(slot).and_then(|node| node.inside(now, entries::SHOWN));
+    let Some((inside, status)) = inside.zip(world.look_at(slot).map(|look| look.status)) else {
+        let mut entries: Vec<(u64, u64)> = world.on_disk(slot).take(entries::SHOWN as usize).collect();
+        entries.reverse();
+        let synced = entries.last().map_or(0, |last| last.0);
+        return json!({ "role": null, "synced": synced, "entries": entries, "contents": contents(&entries) });
+    };
+
     let ms = |span: std::time::Duration| span.as_millis() as u64;
     json!({
         "role": inside.role, "term": status.term, "vote": inside.vote.map(|slot| slot.to_string()),
         "timer": inside.timer.map(|(left, whole)| [ms(left), ms(whole)]),
         "lease": status.lease_until.map(|until| [ms(until.since(now.mono)), world.plan().limits.lease_ms]),
-        "entries": inside.entries, "synced": status.durable_index, "committed": status.commit_index, "applied": status.applied_index,
+        "entries": inside.entries, "contents": contents(&inside.entries),
+        "synced": status.durable_index, "committed": status.commit_index, "applied": status.applied_index,
     })
 }
 

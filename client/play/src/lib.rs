@@ -10,6 +10,7 @@
 mod challenge;
 mod clients;
 mod command;
+mod entries;
 mod faults;
 mod files;
 mod frame;

@@ -93,7 +93,10 @@ impl Playground {
     fn carry_out(&mut self, request: Request, is_late: &dyn Fn() -> bool) -> Res<Value> {
         Ok(match request {
             Request::Hello => {
-                json!({ "labs": lab::list()?, "challenges": challenge::list(), "certification": challenge::certification() })
+                json!({
+                    "version": env!("CARGO_PKG_VERSION"), "labs": lab::list()?, "challenges": challenge::list(),
+                    "certification": challenge::certification(),
+                })
             }
             Request::Save { run, to } => json!({ "plan": Run::parse(&run)?.save(to)?.json() }),
             Request::Open { plan } => json!(Saved::of(&Plan::parse(&plan).map_err(unusable)?)?),

@@ -117,6 +117,32 @@ fn each_lab_refuses_its_mistake() {
 }
 
 #[test]
+fn a_lab_refuses_steps_that_miss_its_experiment() {
+    for (id, steps, seen) in [
+        ("04-leader-dies", &[2, 3, 1, 4][..], "none was under way at the time of the kill"),
+        ("08-write-skew", &[2, 1, 3], "value is 1; expected 0"),
+        ("09-clock", &[1, 3, 4], "expected n1"),
+        ("14-two-primaries", &[1, 2, 4, 3], "none during a fault"),
+        ("14-two-primaries", &[1, 2, 3, 4, 6, 7, 4, 5], "none came after the restart"),
+        ("15-one-file", &[1, 4, 3, 5, 6], "none during a fault"),
+        ("16-cursor", &[1, 2, 3, 4], "none came after Ada's commit"),
+        ("24-paused-node", &[2, 1, 3], "none was under way at the time of the pause"),
+        ("25-flow-control", &[2, 1, 3], "none was under way at the time of the DELETE"),
+        ("29-old-lease", &[1, 5, 2, 3, 4, 6], "none came after the election"),
+    ] {
+        let mut learner = Learner::new(json!({ "lab": id }));
+        learner.act(json!({ "do": "predict", "choice": "a" }));
+        for number in steps {
+            learner.act(json!({ "do": "step", "number": number }));
+        }
+
+        let checks = learner.frame["whole"]["lab"]["record"]["checks"].as_array().expect("a list");
+        let failed = checks.iter().find(|check| check["passed"] == false);
+        assert!(failed.is_some_and(|check| check["seen"].to_string().contains(seen)), "{id}: {checks:?}");
+    }
+}
+
+#[test]
 fn a_challenge_needs_both_its_bug_and_its_faults() {
     assert!(challenge::FILE.challenge.len() >= 8);
     let mut wrong = String::new();
@@ -253,6 +279,36 @@ fn a_session_that_has_lost_its_node_does_not_commit_in_a_new_one() {
     learner.command("up");
     assert_eq!(learner.sql("A", "n2", "COMMIT")["failure"]["why"], "an open transaction is rolled back");
     assert_eq!(learner.sql("A", "n2", "SELECT COUNT(*) FROM t")["answers"][0]["rows"], json!([["0"]]));
+}
+
+#[test]
+fn entries_say_what_they_hold_also_when_all_nodes_are_down() {
+    let mut learner = Learner::new(json!({}));
+    let long = "é".repeat(500);
+    let cases = [
+        ("sql -e 'CREATE TABLE t (id INT PRIMARY KEY, a TEXT)'".to_owned(), "create t".to_owned()),
+        ("sql -e 'INSERT INTO t VALUES (1, NULL)'".into(), "t + (1, NULL)".into()),
+        (format!("sql -e 'UPDATE t SET a = \"{long}\"'"), format!("t 1 → {}…", "é".repeat(74))),
+        ("sql -e 'INSERT INTO t VALUES (2, 2), (3, 3)'".into(), "2 rows of t".into()),
+        ("sql -e 'DELETE FROM t WHERE id = 2'".into(), "delete from t 2".into()),
+        ("cache SET a b".into(), "key a = b".into()),
+        ("cache MSET a c d e".into(), "changes of the cache".into()),
+        ("files write var/a b".into(), "name it a".into()),
+    ];
+    let holds = |learner: &Learner, text: &str| {
+        let has_it = |inside: &Value| inside["contents"].as_array().expect("a list").contains(&json!(text));
+        let insides = &learner.frame["insides"];
+        assert!(insides.as_array().expect("a list").iter().all(has_it), "{text} in {insides}");
+    };
+
+    for (command, text) in &cases {
+        learner.command(command);
+        learner.pass(50 * MS);
+        holds(&learner, text);
+    }
+
+    learner.command("power-off site");
+    holds(&learner, "name it a");
 }
 
 #[test]

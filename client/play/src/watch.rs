@@ -3,6 +3,7 @@
 //! Its times count from the beginning of the run, and all its lists are bounded.
 
 use crate::MS;
+use crate::entries::Entries;
 use plait_base::{Mono, Now, Room, Slot, Wall};
 use plait_replica::event::Class;
 use plait_replica::trail::Trail;
@@ -34,6 +35,7 @@ pub struct Watch {
     /// Number of all events so far.
     pub told: u64,
     pub trails: [Trail; 3],
+    pub entries: Entries,
     /// The faults that the plan had at its beginning.
     pub planned: Vec<Fault>,
     /// How each node's last process was ended, if a person did that.
@@ -85,10 +87,11 @@ impl Watch {
         }
         match note {
             Note::Sent(frame) => self.sent[frame.from.at()][frame.to.at()] += 1,
-            Note::Worked(slot) => world
-                .node(*slot)
-                .into_iter()
-                .for_each(|node| self.trails[slot.at()].mark(Mono(now_ns), node.positions())),
+            Note::Worked(slot) => {
+                let Some(node) = world.node(*slot) else { return };
+                self.trails[slot.at()].mark(Mono(now_ns), node.positions());
+                self.entries.note(*slot, node);
+            }
             Note::Started(slot) => {
                 (self.trails[slot.at()], self.endings[slot.at()]) = Default::default();
                 let Some(status) = world.look_at(*slot).map(|look| look.status) else { return };
@@ -110,7 +113,7 @@ impl Watch {
                     now_ns,
                     slot.to_string(),
                     "process_ended",
-                    &[("state", state), ("how", "all in its memory is gone".to_owned())],
+                    &[("state", state), ("how", "everything that was only in its memory is gone".to_owned())],
                 );
             }
             Note::Output(slot, output) => self.output(now_ns, *slot, output),

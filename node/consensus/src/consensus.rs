@@ -217,6 +217,8 @@ impl Consensus {
         fn is_cut_off(&self, now: Now) -> bool;
         /// Its role, vote, election timer and newest entries; `None` until the node has joined.
         fn inside(&self, now: Mono, entries_max: u64) -> Option<crate::Inside>;
+        /// The entry at `index`; `None` if it is not in memory. This reads no disk.
+        fn logged_entry(&self, index: u64) -> Option<crate::LoggedEntry>;
         /// True while this leader waits for another node to take over.
         fn hands_over(&self) -> bool;
         /// True while a change of membership is applied, but a restart would not know yet that it is committed.

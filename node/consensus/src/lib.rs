@@ -39,7 +39,7 @@ pub mod zoo;
 pub use consensus::Consensus;
 pub use envelope::Envelope;
 pub use event::Event;
-pub use group::{Boot, Config, Effect, Image, Inside, OpenError, Reads, identity};
+pub use group::{Boot, Config, Effect, Image, Inside, LoggedEntry, OpenError, Reads, identity};
 pub use members::Members;
 pub use message::{Message, Sign};
 pub use proposals::{Proposal, Refusal};

@@ -139,6 +139,12 @@ impl Log {
         Index(self.first().0 + self.stored.len() as u64)
     }
 
+    /// The entry at `index`, if it is in memory.
+    pub fn in_memory(&self, index: u64) -> Option<&Entry> {
+        let at = index.checked_sub(self.first_recent().0)?;
+        self.recent.get(at as usize).map(|recent| &recent.entry)
+    }
+
     /// Size of all entries in bytes, in memory or not.
     pub fn bytes(&self) -> u64 {
         self.bytes_after(self.base.0)

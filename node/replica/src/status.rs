@@ -74,6 +74,11 @@ impl Replica {
         self.consensus.inside(now.mono, entries_max)
     }
 
+    /// The log's entry at `index`; `None` if it is not in memory.
+    pub fn logged_entry(&self, index: u64) -> Option<plait_consensus::LoggedEntry> {
+        self.consensus.logged_entry(index)
+    }
+
     /// The name of a table. A dropped table loses its name after a while.
     pub fn table_name(&self, table: plait_store::TableId) -> Option<&str> {
         self.rooms.store.state.name_of(table)

@@ -18,7 +18,7 @@ export function listChallenges({ challenges }) {
   const isOffered = (/** @type {Challenge} */ one) => one.is_built || hasModule;
   const all = el("ul", { class: "lab-list" }, ...challenges.map((one) => el("li", {}, el("span", { class: "fill" }, one.title),
     button("Start", () => start(one), { "aria-label": `Start ${one.title}`, "aria-disabled": String(!isOffered(one)) }))));
-  const lacks = !challenges.every(isOffered) && el("p", { class: "soft" }, "This program shares its code with the real nodes, so it lacks most bugs. The static site has all: build it with ", el("code", {}, "just playground"), ".");
+  const lacks = !challenges.every(isOffered) && el("p", { class: "soft" }, "Most challenges need a planted bug, and those are left out of a program that also runs real clusters. The static site has them all. Build it with ", el("code", {}, "just playground"), ".");
   if (!here) return void fill(byId("challenges"), el("p", {}, "Each challenge breaks one line of the code. Nothing shows until you bring about the right faults. Then the simulator's checker stops the time."), lacks, all);
   const solve = async () => {
     await pause();
@@ -44,7 +44,7 @@ export function showFinding({ violations: [first], found }, isOver) {
   if (first?.invariant === "panic") hears.trouble(first.what, { run: now.run, at: now.at });
   box.classList.toggle("won", Boolean(found) || !first);
   fill(box, el("h2", {}, found ? "You have found the bug" : first ? "A promise is broken" : "This run has ended, and no check has failed"),
-    first ? el("p", {}, "The check ", el("code", {}, first.invariant), ` says: ${first.what}.`) : el("p", {}, "A run lasts as long as its plan, and at most an hour."),
+    first ? el("p", {}, "The check ", el("code", {}, first.invariant), ` has failed: ${first.what}.`) : el("p", {}, "A run lasts as long as its plan, and at most an hour."),
     found && el("p", {}, el("b", {}, "The rule: "), found.rule), found && quoteElement(found.quote),
     el("p", {}, button(first ? "Go back, and see how it came about" : "Go back", back))).focus();
 }
@@ -56,6 +56,6 @@ export function showConflict({ refused: [write] }, line) {
   [box.dataset.shown, box.hidden] = [String(write?.seqno), !found];
   if (!found) return;
   const [, row, winner, readAt] = found;
-  fill(box, el("div", { class: "head" }, el("h2", {}, `A conflict: write ${write.seqno} is refused`), button("Close", () => (box.hidden = true), { class: "quiet" })),
-    el("p", {}, `On ${write.origin} it read ${row} as of write ${readAt}. But write ${winner} has changed that row. Each node finds ${winner} > ${readAt} in this line:`), quoteElement(line, 0));
+  fill(box, el("div", { class: "head" }, el("h2", {}, `A conflict: entry ${write.entry} is refused`), button("Close", () => (box.hidden = true), { class: "quiet" })),
+    el("p", {}, `Its transaction on ${write.origin} read ${row} when the database had ${readAt} writes. Since then, write ${winner} has changed that row. Each node finds ${winner} > ${readAt} in this line:`), quoteElement(line, 0));
 }

@@ -44,9 +44,20 @@ addEventListener("keydown", (event) => {
   if (now.moment && !isTyping && !event.ctrlKey && !event.metaKey && !event.altKey) KEYS.find(([key]) => key === event.key)?.[2]();
 });
 
+/** If several events have the same instant, the first of these is the main one. */
+const MAIN_EVENTS = ["elected", "campaigned", "killed", "powered_off", "stopped", "paused", "resumed", "fault_made", "faults_healed",
+  "stepped_down", "handed_over", "leader_changed", "cache_primary", "lease_lost", "state_changed"];
+
+/** @param {Happening[]} events @returns {Happening | undefined} */
+function mainEvent(events) {
+  const last = events.at(-1);
+  const together = events.filter(({ at }) => at === last?.at);
+  return MAIN_EVENTS.flatMap((name) => together.filter((event) => event.name === name))[0] ?? last;
+}
+
 /** @returns {void} */
 export function showControls() {
-  const event = now.whole?.events.at(-1);
+  const event = mainEvent(now.whole?.events ?? []);
   setText(playButton, now.isPlaying ? "Pause" : "Play");
   setText(moment, (slider.ariaValueText = clock(now.at / 1e6, 3)));
   setText(latest, event ? `Last event, at ${clock(event.at, 3)}: ${event.who} ${event.text}` : "The nodes are about to start.");

@@ -9,16 +9,17 @@ import { showStories } from "../stories.js";
 import { showLoad } from "../load.js";
 import { paintLabs } from "../labs.js";
 import { Panic, call } from "./host.js";
-import { decode, encode } from "./link.js";
+import { decode, encode, release } from "./link.js";
 import { hears, leaveFor, now, open, play } from "./run.js";
 import { labState, standInForConsole } from "./routes.js";
 import { showControls } from "./controls.js";
 import { showInsides } from "./insides.js";
+import { showLogs } from "./logs.js";
 import { showMessages } from "./messages.js";
 import { showPrompts } from "./prompts.js";
 import { listChallenges, showConflict, showFinding } from "./challenges.js";
-import { showTour } from "./tour.js";
-import "./sharing.js";
+import { beginTour, prepareTour, showTour } from "./tour.js";
+import { checkLink } from "./sharing.js";
 
 const WINDOW_MIN_MS = 15000;
 const TABS = [["messages", "Messages"], ["stories", "Stories"], ["events", "Events"], ["actions", "Actions"], ["labs", "Labs"], ["challenges", "Find the bug"]];
@@ -37,12 +38,13 @@ function paint(lessons, moment, hasJumped) {
     showPrompts(whole);
     showConflict(whole.log, lessons.certification);
     showFinding(whole, moment.is_over);
-    showTour();
     if (hasJumped) paintLabs(labState());
   }
   showControls();
   showInsides(moment.insides, now.whole?.cluster);
+  showLogs(moment.insides, now.whole);
   showMessages(moment);
+  showTour();
 }
 
 const repaint = () => now.moment && hears.moment({ ...now.moment, whole: now.whole ?? undefined }, false);
@@ -69,10 +71,11 @@ async function begin() {
   const { setup } = place.run;
   /** @type {Lessons} */
   const lessons = await call({ do: "hello" });
+  release.version = lessons.version;
   standInForConsole(lessons);
   allowActions(true);
   hears.moment = (moment, hasJumped) => paint(lessons, moment, hasJumped);
-  byId("tour").hidden = location.hash !== "";
+  if (place.tourStep) prepareTour();
   document.body.classList.toggle("lesson", Boolean(setup.lab ?? setup.challenge));
   await open(place);
   // From now on, notes stay in sight with the controls.
@@ -80,8 +83,11 @@ async function begin() {
   listChallenges(lessons);
   chooseTab(setup.lab ? "labs" : setup.challenge ? "challenges" : place.run.actions.length ? "actions" : "messages");
   if (now.whole?.lab?.trouble) throw new Error(now.whole.lab.trouble);
+  if (place.tourStep) return beginTour(place.tourStep);
+
   if (place.at === undefined && !now.whole?.lab?.stops_time) play();
   else hears.note("The time stands still. Press Play, or step.");
+  checkLink(place);
 }
 
 byId("tabs").append(...TABS.map(([id, text]) => button(text, () => chooseTab(id))));

@@ -58,7 +58,7 @@ const [list, fingerprint] = [el("ol"), el("code", { id: "fingerprint" })];
 /** @returns {unknown} */
 const command = () => send({ do: "command", text: commandLine.value });
 const commandLine = line("A command of the playground", "status", command);
-byId("actions").append(el("div", { class: "row" }, commandLine, button("Do it", command)), list, el("p", { class: "soft" }, "The same link always gives this fingerprint: ", fingerprint));
+byId("actions").append(el("div", { class: "row" }, commandLine, button("Do it", command)), list, el("p", { class: "soft" }, "The fingerprint of the run up to now, which a link keeps: ", fingerprint));
 
 /** @param {Action} action @returns {string} */
 const typed = (action) => (action.do === "command" ? `${action.text}` : action.node ? `${action.node}› ${action.sql ?? action.line}` : Object.values(action).join(" "));

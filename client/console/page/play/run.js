@@ -1,6 +1,6 @@
 // The run and the moment that the page shows. Everything that moves the time, or adds an action, goes through here in turn.
 import { Panic, call, errorOf } from "./host.js";
-import { encode } from "./link.js";
+import { encode, shortFingerprint } from "./link.js";
 
 /** Each action has a moment of its own. */
 const ACTION_NS = 1000;
@@ -27,6 +27,7 @@ export const now = {
 export const hears = {
   /** @type {(moment: Moment, hasJumped: boolean) => void} */ moment: () => {},
   /** @type {(text: string) => void} */ note: () => {},
+  /** The tour names its own moments. @type {() => string | null} */ shortAddress: () => null,
   /** `place` repeats it. @type {(error: unknown, place?: Place) => unknown} */ trouble: () => null,
 };
 
@@ -37,6 +38,7 @@ let stops = [];
 /** @type {Promise<unknown>} */
 let turn = Promise.resolve();
 let addressTimer = 0;
+let addressWrites = 0;
 
 /** @template T @param {() => Promise<T>} work @returns {Promise<T>} */
 export function inTurn(work) {
@@ -53,7 +55,12 @@ const move = (work) => inTurn(work).catch((error) => {
 
 /** Puts the present moment into the address bar. @returns {Promise<void>} */
 export async function writeAddress() {
-  history.replaceState(null, "", await encode({ run: now.run, at: now.at }));
+  clearTimeout(addressTimer);
+  const place = { run: now.run, at: now.at, fingerprint: shortFingerprint(now.moment) };
+  const write = ++addressWrites;
+  const address = hears.shortAddress() ?? (await encode(place));
+  // Encoding takes a while, and a later address may have been written meanwhile.
+  if (write === addressWrites) history.replaceState(null, "", address);
 }
 
 /** Browsers limit how often the address may change. @returns {void} */

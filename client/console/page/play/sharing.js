@@ -1,7 +1,7 @@
 // Passes a run on as a link or as a plan, and opens a plan or an instructor's lab.
-import { button, byId, el, switchTheme } from "../dom.js";
+import { button, byId, el, fill, switchTheme } from "../dom.js";
 import { call } from "./host.js";
-import { BYTES_MAX, encode } from "./link.js";
+import { BYTES_MAX, encode, release, shortFingerprint } from "./link.js";
 import { hears, inTurn, leaveFor, now, pause, writeAddress } from "./run.js";
 
 /** @returns {Promise<void>} */
@@ -11,6 +11,26 @@ async function copyLink() {
   // A page that came over plain HTTP from another machine has no clipboard.
   const isCopied = await navigator.clipboard?.writeText(location.href).then(() => true, () => false);
   hears.note(isCopied ? "The link to this moment is copied." : "The address bar has the link to this moment.");
+}
+
+/** Compares the moment that a link has opened with the one that its author saw. @param {Place} link @returns {void} */
+export function checkLink({ run, version, fingerprint }) {
+  if (fingerprint === undefined) {
+    if (run.actions.length && version === undefined) hears.note("This older link has no fingerprint, so it may play differently than it did for its author.");
+    return;
+  }
+
+  const here = shortFingerprint(now.moment);
+  if (here === fingerprint) return hears.note("This link plays as it did for its author. The time stands still.");
+
+  const box = byId("differs");
+  const advice = version === release.version
+    ? "The link was changed, or comes from another build. Ask its author which one."
+    : `To see what its author saw, open it in the playground of Plait ${version}.`;
+  box.hidden = false;
+  fill(box, el("h2", {}, "This link plays differently here"),
+    el("p", {}, `It was made with Plait ${version}, and had the fingerprint ${fingerprint}. This is Plait ${release.version}, which gives ${here}. ${advice}`),
+    el("p", {}, button("Close", () => (box.hidden = true)))).focus();
 }
 
 /** @returns {Promise<void>} */
@@ -47,6 +67,11 @@ picker.addEventListener("change", () => picker.files?.length && openFiles([...pi
 /** @type {[string, () => unknown, string][]} */
 const BUTTONS = [
   ["Copy link", copyLink, "The link replays this run up to now"], ["Save plan", savePlan, "A file for plait chaos replay"],
-  ["Open", () => picker.click(), "A plan, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"], ["Theme", switchTheme, "Light or dark"],
+  ["Open", () => picker.click(), "A plan, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"],
 ];
 byId("sharing").append(picker, ...BUTTONS.map(([text, press, title]) => button(text, () => Promise.resolve(press()).catch(hears.trouble), { class: "quiet", title })));
+
+// The manual lies beside the page only if it was built too.
+const manual = el("a", { class: "button quiet", href: "manual/index.html", hidden: true }, "Manual");
+fetch(manual.href, { method: "HEAD" }).then((answer) => (manual.hidden = !answer.ok), () => {});
+byId("top").append(manual, button("Theme", switchTheme, { class: "quiet", title: "Light or dark" }));

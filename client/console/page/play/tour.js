@@ -1,66 +1,146 @@
-// A short tour: kill the leader, step through the election, and see a conflict. One button leads through all of it.
-import { button, byId, el, reason, setText } from "../dom.js";
-import { example } from "../sql.js";
-import { ELECTION, nextMessage } from "./controls.js";
-import { act, now, pause, play, step } from "./run.js";
+// Leads through the tour's steps. Each step stands at one moment of one run, so its text fits the picture. A learner may
+// leave that moment with the page's own controls; the tour's buttons come back to it first.
+import { button, byId, el, fill, reason, setText } from "../dom.js";
+import { hears, now, open, play, writeAddress } from "./run.js";
+import { STEPS } from "./tour-steps.js";
+import { showTraffic } from "./traffic.js";
 
-const leader = () => now.whole?.cluster.nodes.find((node) => node.leads && !node.cut_off)?.name;
-const serving = () => (now.whole?.cluster.nodes ?? []).filter((node) => node.serves).map((node) => node.name);
-/** @param {string} text @returns {Promise<Outcome>} */
-const command = (text) => act({ do: "command", text }, true);
+/** The parts of the page that stay hidden until a step needs them. play/tour.css has their selectors. */
+const PARTS = [...new Set(STEPS.flatMap(({ reveals = [], offers = [] }) => [...reveals, ...offers]))];
 
-/** @returns {Promise<void>} */
-async function killLeader() {
-  await pause();
-  if (now.whole?.cluster.level !== "good") await command("mend");
-  await command(`kill ${leader()}`);
+/** The steps that have been reached. @type {{ run: Run, at: number, requests: ShopRequest[] }[]} */
+const reached = [];
+let current = 0;
+let isBusy = false;
+let showsAll = false;
+
+/** @returns {boolean} */
+function isAtStep() {
+  const place = reached[current];
+  return !byId("tour").hidden && !now.isPlaying && place?.at === now.at && JSON.stringify(place.run) === JSON.stringify(now.run);
 }
 
-/** @returns {Promise<void>} */
-async function bookTwice() {
-  await pause();
-  await command("step --for 400ms");
-  if (serving().length < 2) await command("mend");
-  const sessions = serving().slice(0, 2).map((node, at) => ({ do: "sql", session: "AB"[at], node }));
-  for (const [at, session] of sessions.entries()) {
-    byId(`session-${session.session}`).querySelectorAll("select")[0].value = session.node;
-    await act({ ...session, sql: example(at ? "Ben" : "Ada") }, true);
+/** Plays the steps up to this one that have not been played yet. @param {number} wanted @returns {Promise<void>} */
+async function reach(wanted) {
+  now.isPlaying = false;
+  const known = reached[Math.min(wanted, reached.length - 1)];
+  if (known) await open(known);
+
+  while (reached.length <= wanted) {
+    const requests = await STEPS[reached.length].run(reached.at(-1)?.requests ?? []);
+    reached.push({ run: now.run, at: now.at, requests });
   }
-  for (const session of sessions) await act({ ...session, sql: "COMMIT" }, true);
-  await step({ message: [] });
+  current = wanted;
+}
+
+/** @param {number} wanted @returns {Promise<void>} */
+async function goTo(wanted) {
+  if (isBusy) return;
+  isBusy = true;
+  showTour();
+
+  await reach(wanted).catch((error) => hears.trouble(new Error(`the tour can't go on: ${reason(error)}`)));
+
+  isBusy = false;
+  showTour();
+  await writeAddress();
 }
 
 /** @returns {void} */
 function end() {
+  if (isBusy) return;
   byId("tour").hidden = true;
+  byId("conflict").hidden = true;
+  reveal();
+  fill(byId("traffic"));
+  mark("");
   byId("key-p").focus();
+  writeAddress();
+  play();
 }
 
-/** The title, the text, the button, and what that does. @type {[string, () => string, string, () => Promise<unknown>][]} */
-const STOPS = [
-  ["Three real nodes", () => "This page runs the real code of a replicated database, on a simulated network. One node leads. What happens when it dies?", "Stop the time, and kill the leader", killLeader],
-  ["An election", () => "The node whose timer ends first asks whether it could win. Then it begins a new term, and asks for the vote. Read each message as it travels.", "Show the next message", () => nextMessage([...ELECTION, "entries"])],
-  ["A conflict", () => `${leader() ?? "Nobody"} leads now, and two nodes are enough. Ada and Ben each want the last seat, on different nodes. Both commit.`, "Book one seat twice", bookTwice],
-  ["Your turn", () => "Ada's commit came first in the log, so Ben's was refused. Now break anything, and go back with the slider. Or try Labs and Find the bug.", "Heal the cluster, and play", async () => [end(), play(), await command("mend")]],
-];
-
-let at = 0;
-const [head, text, failure] = [el("h2"), el("p", { role: "status" }), el("p", { class: "bad" })];
-const next = button("", async () => {
-  const from = at;
-  [next.ariaDisabled, failure.textContent] = ["true", ""];
-  await STOPS[at][3]().then(() => (at = from === 1 ? at : Math.min(from + 1, STOPS.length - 1)), (error) => setText(failure, reason(error)));
-  next.ariaDisabled = "false";
+/** @returns {void} */
+function toggleAll() {
+  showsAll = !showsAll;
   showTour();
-}, { id: "tour-next", class: "main" });
-byId("tour").append(el("div", { class: "head" }, head, button("Skip the tour", end, { class: "quiet" })), text, failure, next);
+}
+
+/** @returns {void} */
+function reveal() {
+  const isTouring = !byId("tour").hidden;
+  const revealed = STEPS.slice(0, current + 1).flatMap(({ reveals = [] }) => reveals);
+  const needed = [...revealed, ...(STEPS[current].offers ?? [])];
+  const unneeded = isTouring && !showsAll ? PARTS.filter((part) => !needed.includes(part)) : [];
+  document.body.dataset.unneeded = unneeded.join(" ");
+  document.body.classList.toggle("touring", isTouring);
+}
+
+/** @param {string} selector @returns {void} */
+function mark(selector) {
+  for (const element of document.querySelectorAll(".marked")) element.classList.remove("marked");
+  for (const element of selector ? document.querySelectorAll(selector) : []) element.classList.add("marked");
+}
+
+const title = el("h2");
+const words = el("div", { id: "tour-words", role: "status" });
+const previous = button("Previous", () => goTo(current - 1));
+const next = button("Next", () => (current + 1 < STEPS.length ? goTo(current + 1) : end()), { id: "tour-next", class: "main" });
+const all = button("", toggleAll, { class: "quiet" });
+byId("tour").append(
+  el("div", { class: "head" }, title, el("div", { class: "buttons" }, previous, next)), words,
+  el("div", { class: "buttons" }, all, button("Leave the tour", end, { class: "quiet" })));
+
+/** @param {TourStep} step @returns {HTMLElement[]} */
+function wordsOf({ word, meaning, text, real, invitation }) {
+  const from = meaning.toLowerCase().indexOf(word);
+  const to = from + word.length;
+  return [
+    el("p", { id: "tour-meaning" }, meaning.slice(0, from), el("dfn", {}, meaning.slice(from, to)), meaning.slice(to)),
+    el("p", { id: "tour-text" }, text()),
+    el("p", { id: "tour-real", class: "soft" }, el("b", {}, "The real service: "), real),
+    ...(invitation ? [el("p", { class: "invitation soft" }, invitation)] : []),
+  ];
+}
+
+/** @returns {HTMLElement[]} */
+const wayBack = () => [
+  el("p", {}, "You have left this step's moment, so try what you like. The tour goes on from where it stood."),
+  el("p", {}, button("Return to this step", () => goTo(current).then(() => next.focus()))),
+];
 
 /** @returns {void} */
 export function showTour() {
-  // The learner may use the page's own buttons too.
-  if (at === 0 && now.run.actions.length && !leader()) at = 1;
-  if (at === 1 && leader()) at = 2;
-  setText(head, `${at + 1} of ${STOPS.length}: ${STOPS[at][0]}`);
-  setText(text, STOPS[at][1]());
-  setText(next, STOPS[at][2]);
+  if (byId("tour").hidden) return;
+  next.ariaDisabled = String(isBusy);
+  previous.ariaDisabled = String(isBusy || current === 0);
+  byId("logs").ariaBusy = String(isBusy);
+  if (isBusy || !now.moment) return;
+
+  const step = STEPS[current];
+  const isHere = isAtStep();
+  setText(title, `${current + 1} of ${STEPS.length}: ${step.title}`);
+  setText(next, current + 1 < STEPS.length ? "Next" : "Finish");
+  setText(all, showsAll ? "Show fewer controls" : "Show all controls");
+  if (words.dataset.shown !== `${current} ${isHere}`) {
+    words.dataset.shown = `${current} ${isHere}`;
+    fill(words, ...(isHere ? wordsOf(step) : wayBack()));
+  }
+
+  reveal();
+  showTraffic(isHere ? reached[current].requests : [], isHere ? step.message : undefined, now.moment, now.whole?.deeds ?? []);
+  mark(isHere ? step.marks() : "");
+}
+
+/** Hides the controls that the first step does not need. Call it before the first moment is shown. @returns {void} */
+export function prepareTour() {
+  byId("tour").hidden = false;
+  isBusy = true;
+  reveal();
+  hears.shortAddress = () => (isAtStep() ? `#tour=${current + 1}` : null);
+}
+
+/** @param {number} number The first step is 1. @returns {Promise<void>} */
+export function beginTour(number) {
+  isBusy = false;
+  return goTo(Math.min(number, STEPS.length) - 1);
 }

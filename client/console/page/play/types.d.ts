@@ -7,20 +7,25 @@ interface Action {
 }
 
 interface Run { setup: Setup; actions: [number, Action][] }
-// What a link holds. Without a moment, the run opens when its setup has ended.
-interface Place { run: Run; at?: number }
+// What a link holds. Without a moment, the run opens when its setup has ended. Older links lack version and fingerprint.
+interface Place { run: Run; at?: number; version?: string; fingerprint?: string; tourStep?: number }
 type Stop = "never" | "event" | "done" | { message: string[] };
 interface Go { do: "go"; run: string; from: number; to: number; stop: Stop; brief: boolean }
 type PlayRequest = Go | { do: "hello" } | { do: "save"; run: string; to: number } | { do: "open"; plan: string };
 interface PlayAnswer { at?: number; reached?: number; failure?: Failure; panic?: string }
 
-interface Outcome { failure?: Failure; done?: string; output?: string; answers?: SqlAnswer[]; results?: SqlAnswer[]; write?: Write }
+interface Outcome {
+  failure?: Failure; done?: string; output?: string; answers?: SqlAnswer[]; results?: SqlAnswer[]; write?: Write;
+  text?: string; answer?: unknown;
+}
+
 interface Deed { at: number; action: Action; result: Outcome | null }
 
-// `timer` and `lease` are the milliseconds that are left, and those of the whole. An entry is its index and its term.
+// `timer` and `lease` are the milliseconds that are left, and those of the whole. An entry is its index and its term,
+// and `contents` describes each.
 interface Inside {
   role: string | null; term?: number; vote?: string | null; timer?: number[] | null; lease?: number[] | null;
-  entries: number[][]; synced: number; committed?: number; applied?: number;
+  entries: number[][]; contents: (string | null)[]; synced: number; committed?: number; applied?: number;
 }
 
 // `says` has a kind and a sentence for each of its parts.
@@ -34,9 +39,21 @@ interface Whole {
   found: { rule: string; quote: Quote } | null; fingerprint: string;
 }
 
-interface Moment { at: number; is_over: boolean; insides: Inside[]; messages: Message[]; whole?: Whole }
+interface Moment { at: number; is_over: boolean; fingerprint: string; insides: Inside[]; messages: Message[]; whole?: Whole }
 interface Challenge { bug: string; title: string; task: string; hint: string; solution: string[]; is_built: boolean }
-interface Lessons { labs: LabState["labs"]; challenges: Challenge[]; certification: Quote }
+interface Lessons { version: string; labs: LabState["labs"]; challenges: Challenge[]; certification: Quote }
+
+// A request that the tour shows. `at` is the time of its action.
+interface ShopRequest { node: string; label: string; at: number }
+
+// `meaning` defines `word`. `marks` gives the selector of what to look at, and `message` names a message to show.
+// The parts in `reveals` stay in view from this step on, and those in `offers` only during it.
+// `run` gets the requests of the step before, and returns those to show.
+interface TourStep {
+  title: string; word: string; meaning: string; text: () => string; real: string; marks: () => string;
+  reveals?: string[]; offers?: string[]; invitation?: string; message?: { kind: string; caption: string };
+  run: (requests: ShopRequest[]) => Promise<ShopRequest[]>;
+}
 
 interface Exports { memory: WebAssembly.Memory; buffer(length: number): number; answer(): number; last_panic(): number }
 // A copy of the module's memory at one moment. `past` is the run up to then.

@@ -1,8 +1,10 @@
 //! A member's part in elections, and the end of its log, for somebody who watches the protocol.
 
 use super::Member;
-use plait_base::{MemberId, Mono, Slot};
+use crate::proposals::{self, Proposal};
+use plait_base::{Bytes, MemberId, Mono, Slot};
 use raft::StateRole;
+use raft::eraftpb::EntryType;
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +19,32 @@ pub struct Inside {
     pub entries: Vec<(u64, u64)>,
 }
 
+/// One entry of the log, committed or not.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LoggedEntry {
+    pub term: u64,
+    /// `None` for a change of the membership.
+    packed: Option<Bytes>,
+}
+
+impl LoggedEntry {
+    /// `None` for a change of the membership.
+    pub fn proposals(&self) -> Option<Vec<Proposal>> {
+        proposals::unpack(self.packed.as_ref()?).ok()
+    }
+}
+
 impl Member {
+    pub fn logged_entry(&self, index: u64) -> Option<LoggedEntry> {
+        let log = &self.group.raw.raft.raft_log;
+        let entry = match index.checked_sub(log.unstable.offset) {
+            Some(at) => log.unstable.entries.get(at as usize)?,
+            None => log.store.in_memory(index)?,
+        };
+        let is_normal = entry.get_entry_type() == EntryType::EntryNormal;
+        Some(LoggedEntry { term: entry.term, packed: is_normal.then(|| entry.data.clone()) })
+    }
+
     pub fn inside(&self, now: Mono, entries_max: u64) -> Option<Inside> {
         let (raft, tick) = (&self.group.raw.raft, self.config.tick);
         let role = match raft.state {

@@ -41,7 +41,7 @@ use raft::{RawNode, StateRole};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-pub use inside::Inside;
+pub use inside::{Inside, LoggedEntry};
 pub use open::{Boot, Image, OpenError, identity};
 pub use reads::Reads;
 
