@@ -263,6 +263,11 @@ test("a lab runs step by step, and its link shows the result", async () => {
   await shows("#ending", "won term 3");
 });
 
+test("a link names a lab by its number", async () => {
+  await visit("#lab=27");
+  await shows("#labs", "Lab 27: A split vote");
+});
+
 test("an instructor's lab opens from its files, as Windows saves them", async () => {
   await visit("#seed=0");
   const file = (name, encoding) => ({ name, mimeType: "text/plain", buffer: Buffer.from(`\ufeff${readFileSync(new URL(`../../labs/02-conflict/${name}`, import.meta.url))}`.replaceAll("\n", "\r\n"), encoding) });

@@ -360,7 +360,6 @@ mod tests {
 
     /// `PLAIT_GOLDEN=write` rewrites the sentences. Read them in the diff.
     #[test]
-    #[allow(clippy::disallowed_methods, reason = "a test may ask whether to write its golden files")]
     fn each_event_is_a_sentence_about_its_node() {
         let mut shown = String::new();
         for (line, event) in examples() {
@@ -373,6 +372,7 @@ mod tests {
             shown.push_str(&format!("{line}\n    {} {words}\n", event.who));
         }
 
+        #[allow(clippy::disallowed_methods, reason = "a test may ask whether to write its golden files")]
         if std::env::var("PLAIT_GOLDEN").is_ok_and(|what| what == "write") {
             return std::fs::write("sentences.txt", shown).expect("the file is writable");
         }

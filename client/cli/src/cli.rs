@@ -40,7 +40,8 @@ use usage::explain;
 #[command(
     after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait explain`, `plait start n2`.\n\
     Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \
-    7 refused as unsafe, 70 a defect of Plait."
+    7 refused as unsafe, 70 a defect of Plait.\n\
+    A page such as docs/README.md is in Plait's checkout, or below share/doc/plait where Plait is installed."
 )]
 pub struct Cli {
     #[command(flatten)]

@@ -60,7 +60,7 @@ export function showTimeline(from, to, now, cursor) {
   const elections = known.events.filter((event) => event.name === "elected" && event.at >= from && event.at <= to).map((event) =>
     draw("line", { class: `elected ${event.who}`, x1: x(event.at), x2: x(event.at), y1: RATE_FOOT - 8, y2: LATENCY_TOP }, draw("title", {}, `${event.who} ${event.text}`)));
   const deploys = known.events.filter((event) => event.name in DEPLOY_WORDS && event.at >= from && event.at <= to).flatMap((event) => [
-    draw("line", { class: `deploy ${event.name}`, x1: x(event.at), x2: x(event.at), y1: RATE_TOP, y2: LATENCY_FOOT }, draw("title", {}, event.text)),
+    draw("line", { class: `deploy ${event.name}`, x1: x(event.at), x2: x(event.at), y1: RATE_TOP, y2: LATENCY_FOOT }, draw("title", {}, `The ${event.who} ${event.text}`)),
     draw("text", { x: x(event.at), y: RATE_TOP - 4, "text-anchor": "end" }, DEPLOY_WORDS[event.name])]);
   const label = (/** @type {number} */ y, /** @type {string} */ text) => draw("text", { x: LEFT - 6, y, "text-anchor": "end" }, text);
   fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },

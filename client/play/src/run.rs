@@ -184,7 +184,7 @@ impl Setup {
         let lab = if self.files.is_empty() {
             folder::every(None)?
                 .into_iter()
-                .find(|lab| lab.id == *id)
+                .find(|lab| lab.is_named(id))
                 .ok_or_else(|| unusable(format!("there is no lab '{id}'")))?
         } else {
             folder::parse(

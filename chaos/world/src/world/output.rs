@@ -239,10 +239,8 @@ impl World {
                 self.marks.set(Mark::PredecessorAwaited);
             }
             Event::ChainDiffers { slot: other, index } => {
-                self.judge.broken(
-                    "chain",
-                    format!("{slot} finds that the data of {other} differs from its own at entry {index}"),
-                );
+                let what = format!("{slot} finds that its data differs from {other}'s at entry {index}");
+                self.judge.broken("chain", what);
             }
             Event::EntryRefused { .. } => {
                 if let Some((fault, _)) = self.hosts[slot.at()].bad_entry {
@@ -250,12 +248,8 @@ impl World {
                 }
             }
             Event::Diverged { index } => {
-                self.judge.broken(
-                    "chain",
-                    format!(
-                        "{slot} finds that its data differs from that of both other nodes at entry {index}"
-                    ),
-                );
+                let what = format!("{slot} finds that its data differs from both others' at entry {index}");
+                self.judge.broken("chain", what);
             }
             Event::FilesReleased { slot: of, epoch } if !self.judge.silences.has_proof(slot, of, epoch) => {
                 self.judge.broken(

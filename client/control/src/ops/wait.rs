@@ -49,7 +49,8 @@ pub async fn wait(ctx: &Context, what: What, node: Option<Slot>) -> Res<Waited> 
     let began = Instant::now();
     let patience = ctx.patience(WAIT_MAX);
     let word = what.word();
-    let step = ctx.step("wait", format!("waiting for {word}"));
+    let subject = node.map_or("the cluster".to_owned(), |slot| slot.to_string());
+    let step = ctx.step("wait", format!("waiting until {subject} is {word}"));
     let mut seen = String::new();
     let look = async || {
         let held = holds(ctx, what, node).await?;
