@@ -368,7 +368,7 @@ fn a_node_dies_in_each_phase(project: &Project) {
         kill(node);
         wait::until("the deploy has failed", WAIT_MAX, || {
             let events = project.on("staging", "events -n 500").out;
-            if events.contains("has failed: the deploy hook") { Ok(()) } else { Err(events) }
+            if events.contains(": the deploy hook has failed") { Ok(()) } else { Err(events) }
         });
     });
     assert!(failed.refused(1).err.contains("All nodes go on with"));
