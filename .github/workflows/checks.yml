@@ -43,7 +43,7 @@ jobs:
           node-version: 20
       - name: All checks
         if: github.event_name != 'schedule'
-        run: CARGO_TARGET_DIR="$PWD/target" ./.ci/run
+        run: PLAIT_CI_DIR='' ./.ci/run
       - name: Fresh seeds
         if: github.event_name == 'schedule'
         run: ./tests/run soak 120
