@@ -9,7 +9,11 @@ type Outcome = Option<&'static [&'static str]>;
 /// The beginning of each heading, with the outcomes on the real services and on Plait's.
 const SECTIONS: &[(&str, Outcome, Outcome)] = &[
     ("Incidents to rehearse", Some(&["is up"]), Some(&["is up"])),
-    ("A DELETE on a table", Some(&["10000 rows", "Valid"]), Some(&["10000 rows", "Valid"])),
+    (
+        "A DELETE on a table",
+        Some(&["10000 rows", "Valid", "is equal"]),
+        Some(&["10000 rows", "Valid", "is equal"]),
+    ),
     ("Cron's jobs", Some(&["1205"]), Some(&["1205"])),
     ("An extension brings", Some(&["COUNT(*) 0"]), Some(&["COUNT(*) 1"])),
     ("Two nodes take one lock", Some(&["second 1"]), Some(&["second 0"])),
