@@ -6,6 +6,7 @@ mod definitions;
 mod long;
 mod moves;
 mod over;
+mod ports;
 mod real;
 
 use plait_tests::cluster::{Checked, Ran, binary, generous, run};

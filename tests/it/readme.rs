@@ -10,6 +10,7 @@ mod matching;
 
 use matching::shows;
 use plait_tests::cluster::{Cluster, binary, generous, run};
+use plait_tests::ports::Ports;
 use plait_tests::tree::root;
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -140,7 +141,9 @@ fn within_ports_from(base: u16, command: &str) -> String {
 
 fn follow(test: &str, page: &str, heading: &str) {
     let readme = std::fs::read_to_string(root().join(page)).expect("the page is in the tree");
-    let cluster = Cluster::new(test);
+    // A lab takes the block after the cluster's.
+    let (ports, mut cluster) = (Ports::take(2), Cluster::new(test));
+    cluster.base = ports.base;
     let mut shell = Shell::new(&cluster);
     let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
     let section = section(&readme, heading);

@@ -378,9 +378,8 @@ impl Cluster {
 impl Drop for Cluster {
     /// Stops all remaining processes of the cluster: first with `plait down`, then by pid.
     fn drop(&mut self) {
-        if let Ok(child) =
-            self.command(&["down", "--wipe"]).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
-        {
+        let down: &[&str] = if std::thread::panicking() { &["down"] } else { &["down", "--wipe"] };
+        if let Ok(child) = self.command(down).stdout(Stdio::null()).stderr(Stdio::null()).spawn() {
             let _tried = finish(child, VERB_MAX);
         }
         let seen = self.seen.lock().unwrap_or_else(|poisoned| poisoned.into_inner());

@@ -6,7 +6,7 @@
 use crate::create::from_a_node;
 use crate::rename::{self, rename};
 use crate::repository::Repository;
-use crate::restore::free_base;
+use crate::restore::unseen;
 use plait_control::backups::Record;
 use plait_control::cluster::{self, Cluster};
 use plait_control::context::Context;
@@ -83,8 +83,8 @@ impl Replace {
         Place { home: place.home.join(&self.aside), ..place.clone() }
     }
 
-    fn options(&self, port_base: Option<u16>) -> up::Options {
-        up::Options { port_base, timing_scale: None, set: self.flags.clone() }
+    fn options(&self) -> up::Options {
+        up::Options { port_base: None, timing_scale: None, set: self.flags.clone() }
     }
 
     /// Stops the old cluster, and gives it its own ports again.
@@ -105,7 +105,7 @@ impl Replace {
     ) -> Res<()> {
         let quiet = ctx.silent();
         down::down(&quiet, false).await?;
-        let read = match up::up(&quiet, &self.options(Some(free_base(&ctx.place, self.base)?)), None).await {
+        let read = match up::up(&quiet, &unseen(self.flags.clone()), None).await {
             Ok(_) => from_a_node(repository, &quiet, "ids", None, None).await.map(|(_, ids)| ids),
             Err(fail) => Err(fail),
         };
@@ -162,10 +162,10 @@ impl Replace {
             self.stop(quiet).await?;
             if !self.was_up() {
                 return Ok(format!("The cluster '{}' is down, as it was.", place.name));
-            } else if up::up(quiet, &self.options(None), None).await.is_err() {
+            } else if up::up(quiet, &self.options(), None).await.is_err() {
                 // The restore's own files may have filled the disk. If they can't be removed, the next failure says so.
                 let _ = home::remove_tree(&place.home.join(&self.work));
-                up::up(quiet, &self.options(None), None).await.map_err(|fail| {
+                up::up(quiet, &self.options(), None).await.map_err(|fail| {
                     let what = format!(
                         "the cluster '{}' is DOWN, with its data as it was: {}",
                         place.name, fail.what
@@ -206,7 +206,7 @@ impl Undo for Replace {
         if id(place)?.as_ref() == Some(&self.new) {
             Replace::keep(&aside, place)?;
             let is_up = talk::view(place).await.is_ok_and(|view| view.kept);
-            if !self.is_tentative && (is_up || up::up(&quiet, &self.options(None), None).await.is_ok()) {
+            if !self.is_tentative && (is_up || up::up(&quiet, &self.options(), None).await.is_ok()) {
                 self.keep_schedule(place)?;
                 let site = Site::path(place)
                     .exists()

@@ -19,7 +19,7 @@ use plait_control::meter::LOADING_FILE;
 use plait_control::operation::{self, Run, Title};
 use plait_control::ops::ready;
 use plait_control::ops::up::{self, FREE_BYTES_MIN, Up};
-use plait_control::ports::{self, BLOCK, Block, DEFAULT_BASE};
+use plait_control::ports::{self, ANY_BASE, BLOCK, Block, DEFAULT_BASE};
 use plait_control::real::{self, Service, choice};
 use plait_control::slot::Slot;
 use plait_control::{events, text};
@@ -118,11 +118,15 @@ fn with_database(mut cluster: Cluster, contents: &Path) -> Cluster {
 }
 
 /// Gives a new cluster the ports of its backup, or the next free ones. `place` is beside the user's clusters.
-/// `is_passing` is true for a start that the clients of the backup's cluster must not meet.
-pub(crate) fn choose_ports(place: &Place, scratch: &Place, is_passing: bool) -> Res<()> {
+fn choose_ports(place: &Place, scratch: &Place) -> Res<()> {
     let mut cluster = Cluster::load(scratch)?;
-    cluster.base = free_base(place, cluster.base.saturating_add(if is_passing { BLOCK } else { 0 }))?;
+    cluster.base = free_base(place, cluster.base)?;
     cluster.save(scratch)
+}
+
+/// The options of a start that no client must meet. Its ports are none of a cluster that is down just now.
+pub(crate) fn unseen(set: Vec<String>) -> up::Options {
+    up::Options { port_base: Some(ANY_BASE), timing_scale: None, set }
 }
 
 pub(crate) fn left_out(result: &Value) -> Vec<String> {
@@ -294,7 +298,7 @@ async fn make(
     let aside = run.step("place", format!("naming it '{}'", place.name), async |_| match &replace {
         Some(replace) => replace.exchange(&scratch, place).map(Some),
         None => {
-            choose_ports(place, &scratch, false)?;
+            choose_ports(place, &scratch)?;
             rename(&scratch.dir(), &place.dir(), RenameFlags::NOREPLACE).map(|()| None)
         }
     });
@@ -336,13 +340,7 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
     fetch(run, repository, &backup, contents).await?;
     let cluster = described(&ctx, contents, &backup.services()?)?;
     let (counts, left_out) = build(run, repository, contents, cluster, &[], None, contents).await?;
-    choose_ports(place, &ctx.place, false)?;
-    let up = start(
-        run,
-        &ctx,
-        &up::Options { set: vec!["files.mount=false".to_owned()], ..up::Options::default() },
-    )
-    .await?;
+    let up = start(run, &ctx, &unseen(vec!["files.mount=false".to_owned()])).await?;
     let (took, again) = (began.elapsed(), contents.with_file_name("again"));
     let found = run.step("compare", "comparing that cluster with the backup", async |step| {
         // The start has made this table. A cluster on three machines does not have it.

@@ -1,7 +1,7 @@
 //! The real services in a backup: which of them a restored cluster runs, their settings, and filling them.
 
 use crate::repository::Repository;
-use crate::restore::{choose_ports, left_out};
+use crate::restore::{left_out, unseen};
 use plait_control::cluster::{Cluster, REAL};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -51,9 +51,8 @@ pub(crate) async fn fill(
         let quiet = repository.ctx.at(scratch.clone()).silent();
         let step =
             run.step("fill", format!("starting {programs} on other ports, to load the data"), async |step| {
-                choose_ports(&repository.ctx.place, &scratch, true)?;
                 let set = [flags, &["files.mount=false".to_owned()]].concat();
-                let up = up::up(&quiet, &up::Options { set, ..up::Options::default() }, None).await;
+                let up = up::up(&quiet, &unseen(set), None).await;
                 // The advice is about a cluster that is removed next.
                 let up = up.map_err(|fail| Fail { next: Vec::new(), ..fail })?;
                 up.out.map_or(Ok(()), Err)?;

@@ -3,7 +3,6 @@
 use super::{Broken, KILL, WAIT_MAX, each_step, is_whole};
 use plait_tests::cluster::{Cluster, Process, run};
 use plait_tests::need;
-use plait_tests::ports::Ports;
 use plait_tests::sql::Session;
 use std::process::Command;
 
@@ -53,9 +52,7 @@ fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
     if !need::on_path("restic") {
         return;
     }
-    // A restore starts the old cluster once on the next block.
-    let (ports, mut cluster) = (Ports::take(2), Cluster::new("restore"));
-    cluster.base = ports.base;
+    let cluster = Cluster::new("restore");
     let (base, backups) = (cluster.base.to_string(), cluster.home.join(".backups/t"));
     cluster
         .plait(&["up", "--port-base", &base, "--timing-scale", "3", "--set", "host.sql_connections_max=333"])

@@ -1,0 +1,40 @@
+//! A verification and a restore start clusters for a moment. A client must never reach one, because its writes would be lost.
+
+use super::Home;
+use plait_tests::ports::are_free;
+use std::collections::BTreeSet;
+use std::net::TcpStream;
+use std::time::Duration;
+
+const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// The place of the SQL front door in a block of ports.
+const DOOR: u16 = 6;
+
+/// Runs a command, and returns those of these blocks whose front door has opened meanwhile.
+fn opened_by(home: &Home, words: &[&str], bases: &[u16]) -> BTreeSet<u16> {
+    let mut opened = BTreeSet::new();
+    std::thread::scope(|scope| {
+        let command = scope.spawn(|| home.plait(words).ok());
+        while !command.is_finished() {
+            opened
+                .extend(bases.iter().filter(|base| TcpStream::connect(("127.0.0.1", *base + DOOR)).is_ok()));
+            std::thread::sleep(LOOK_EVERY);
+        }
+    });
+    opened
+}
+
+#[test]
+fn a_passing_cluster_takes_the_ports_of_no_cluster_that_is_down() {
+    let Some(home) = Home::up() else { return };
+    home.create();
+    home.plait(&["down"]).ok();
+    // The next block may be that of a cluster in another data directory.
+    let (own, next) = (home.base, home.base + 100);
+
+    assert_eq!(opened_by(&home, &["backup", "verify", "latest"], &[own, next]), BTreeSet::new());
+    assert!(are_free(own));
+
+    let replace = ["backup", "restore", "latest", "--replace"];
+    assert_eq!(opened_by(&home, &replace, &[own, next]), BTreeSet::from([own]));
+}
