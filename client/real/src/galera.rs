@@ -2,11 +2,13 @@
 //! server, recovers the position of one that has crashed, and lets the right one begin the cluster.
 
 pub(crate) mod config;
+mod joining;
 pub(crate) mod position;
 mod watch;
 
 use crate::keeper::{self, Keeper, text_of};
 use crate::{choice, network, tools};
+use joining::Joining;
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Lock};
 use plait_supervisor::slot::Slot;
@@ -48,10 +50,10 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
         watch.enter("recovers its position after a crash");
         recover(&keeper, &program).await?;
     }
-    let (_running, mut command) = await_turn(&keeper, &program, &watch).await?;
+    let (_running, joining, mut command) = await_turn(&keeper, &program, &watch).await?;
     // Until it answers, the server ignores SIGTERM while it waits for the others.
     let child = keeper.spawn(&mut command, Signal::KILL)?;
-    spawn_local(watch.follow());
+    spawn_local(watch.follow(joining));
     keeper.outlive(child).await
 }
 
@@ -165,13 +167,20 @@ fn others_run(keeper: &Keeper) -> Res<bool> {
     keeper.slot.others().try_fold(false, |any, other| Ok(any || runs(other)?))
 }
 
-/// Waits until another server runs, or this one may begin the cluster. Returns the lock of a running server, and its
-/// command.
-async fn await_turn(keeper: &Keeper, program: &Path, watch: &Watch) -> Res<(Lock, Command)> {
+/// Waits until another server runs, or this one may begin the cluster. Returns the lock of a running server, its
+/// turn to join, and its command.
+async fn await_turn(keeper: &Keeper, program: &Path, watch: &Watch) -> Res<(Lock, Joining, Command)> {
     let (mut command, data) = (configured(keeper, program)?, keeper.dir.join("data"));
+    let mut joining = Joining::default();
     let _alone = loop {
         let (alone, copies) = (decide_alone(keeper).await?, copies(keeper));
         if others_run(keeper)? {
+            if !joining.may_start(keeper, &copies)? {
+                watch.enter("waits for another Joiner");
+                drop(alone);
+                tokio::time::sleep(LOOK_EVERY).await;
+                continue;
+            }
             if copies[keeper.slot.at()] == Copy::Empty {
                 home::remove_tree(&data).and_then(|()| home::make_dir(&data))?;
             }
@@ -204,6 +213,7 @@ async fn await_turn(keeper: &Keeper, program: &Path, watch: &Watch) -> Res<(Lock
     let lock = running(keeper, keeper.slot, Duration::from_secs(1))?;
     Ok((
         lock.ok_or_else(|| Fail::state("this server runs already", "another keeper holds its lock"))?,
+        joining,
         command,
     ))
 }

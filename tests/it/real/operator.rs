@@ -147,6 +147,15 @@ fn productions_own_files_start_and_their_promises_are_told() {
     let lost = list(&verdict["violations"]).iter().position(|it| it.to_string().contains("are lost"));
     assert!(matches!(lost, None | Some(0)), "{verdict}");
     assert_eq!(list(&verdict["outages"]).iter().filter(|it| it["fault"] == "kill").count(), 3, "{verdict}");
+
+    // If the third server enters before the second is a Joiner, Galera may fail the second.
+    let has_joined_alone = |node: &u8| {
+        let log = std::fs::read(cluster.dir().join(format!("logs/n{node}-galera.log"))).expect("a log");
+        let log = String::from_utf8_lossy(&log);
+        let (_, last_start) = log.rsplit_once("recovers its position").expect("it has crashed");
+        last_start.split_once("PRIMARY -> JOINER").is_some_and(|(before, _)| !before.contains("memb_num = 3"))
+    };
+    assert_eq!([1, 2, 3].into_iter().filter(has_joined_alone).count(), 1);
 }
 
 #[test]

@@ -60,6 +60,12 @@ pub fn only_member(place: &Place) -> Option<Slot> {
     Slot::ALL.into_iter().find(|slot| was_last(&text_of(&dir(place, *slot).join(STATE))))
 }
 
+/// True if the server may be the only member of the Primary component. Unlike [`only_member`], this also holds while it
+/// changes the schema.
+pub fn may_be_alone(place: &Place, slot: Slot) -> bool {
+    field(&text_of(&dir(place, slot).join(STATE)), "safe_to_bootstrap") == Some("1")
+}
+
 impl Copy {
     pub fn of(dir: &Path) -> Copy {
         // The script of a state transfer leaves the second file if it is killed. The donor has newer data then.

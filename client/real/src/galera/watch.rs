@@ -1,6 +1,7 @@
 //! Asks a MariaDB server for Galera's status variables, and records their changes as events.
 
 use super::config::{self, KEEPER, SOCKET};
+use super::joining::Joining;
 use crate::health::Health;
 use crate::keeper::Keeper;
 use mysql_async::prelude::Queryable;
@@ -142,14 +143,15 @@ impl Watch {
         connection.disconnect().await
     }
 
-    /// Follows a server that has just been started, for ever.
-    pub async fn follow(self: Rc<Watch>) {
+    /// Follows a server that has just been started, for ever. Its turn to join ends with its first answer.
+    pub async fn follow(self: Rc<Watch>, joining: Joining) {
         while !matches!(self.ask().await, Ok(_) | Err(mysql_async::Error::Server(_))) {
             if self.keeper.dir.join("data/sst_in_progress").exists() {
                 self.enter("is a Joiner, and gets a state transfer");
             }
             sleep(LOOK_EVERY).await;
         }
+        drop(joining);
         self.phase.take();
         self.keeper.end_in_order();
         let mut told = Health::default();
