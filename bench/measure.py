@@ -1,0 +1,276 @@
+#!/usr/bin/env python3
+"""Runs the benchmarks of docs/BENCHMARKS.md once, and appends their figures to DIR/figures.jsonl.
+
+    bench/measure.py DIR [PART ...]      without parts, all of them
+
+Run it several times, and then bench/publish.py DIR. It measures the `plait` on PATH, and needs the peers that the page
+names. The part `files` needs root.
+"""
+
+import json
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+TOP = Path(__file__).resolve().parent.parent
+
+# One row of a table: the table's name, the row's label, and its figures by column.
+Row = tuple[str, str, dict[str, float]]
+
+
+def run(command: str) -> str:
+    """Returns all that a command prints. Ends the script if the command fails."""
+    done = subprocess.run(shlex.split(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    if done.returncode != 0:
+        sys.exit(f"{command} has failed with exit code {done.returncode}:\n{done.stdout}")
+    return done.stdout
+
+
+def plait(words: str) -> Any:
+    """Returns the result of a command of Plait, which follows the lines of its progress."""
+    return json.loads(run(f"plait --json {words}").splitlines()[-1])
+
+
+def seconds(command: str) -> float:
+    began = time.monotonic()
+    run(command)
+    return time.monotonic() - began
+
+
+def number(pattern: str, text: str) -> float:
+    """Returns the number at the `#` of a pattern."""
+    found = re.search(pattern.replace("#", r"(-?[\d.]*\d)"), text)
+    if not found:
+        sys.exit(f"'{pattern}' is not in:\n{text}")
+    return float(found[1])
+
+
+def memory_mib() -> float:
+    """Adds the proportional set sizes of the processes that work in this run's directory, or have inherited its name."""
+    home = os.environ["PLAIT_HOME"]
+    kib = 0.0
+    for process in Path("/proc").glob("[0-9]*"):
+        try:
+            has_name = f"PLAIT_HOME={home}\0".encode() in (process / "environ").read_bytes()
+            if has_name or str((process / "cwd").readlink()).startswith(home):
+                kib += sum(map(float, re.findall(r"^Pss: +(\d+)", (process / "smaps_rollup").read_text(), re.MULTILINE)))
+        except OSError:
+            continue
+    return kib / 1024
+
+
+@contextmanager
+def cluster(words: str = "up") -> Iterator[float]:
+    """Starts a new cluster, gives the seconds that this took, and removes it afterwards."""
+    try:
+        yield seconds(f"plait {words}")
+    finally:
+        # If the start has failed, there may be nothing to remove.
+        subprocess.run(["plait", "down", "--wipe"], capture_output=True)
+
+
+def starts() -> Iterator[Row]:
+    for words in ["up", "up --real sql,cache", "site up"]:
+        with cluster(words) as took:
+            yield "starts", f"`plait {words}`", {"seconds": took, "MiB": memory_mib()}
+
+
+def alone() -> Iterator[Row]:
+    yield "alone", "a private cluster's whole life, in ms (`plait run -- true`)", {"figure": 1e3 * seconds("plait run -- true")}
+    with cluster():
+        yield "alone", "one reading of a healthy cluster, in ms (`plait status`)", {"figure": 1e3 * seconds("plait status")}
+        rate = plait("bench txn --for 5s")["txn_per_s"]
+        yield "alone", "one-row transactions a second over gRPC, 32 clients (`plait bench txn --for 5s`)", {"figure": rate}
+        for case in plait("bench failover --rounds 3")["cases"]:
+            figures = {"median, ms": 1e3 * case["stall_median_s"], "worst, ms": 1e3 * case["stall_worst_s"]}
+            yield "failover", case["fault"], figures
+
+
+def floor() -> Iterator[Row]:
+    with cluster():
+        got = plait("bench floor --for 15s --rounds 1")
+    figures = {"Plait, ms": 1e3 * got["plait_s"], "floor, ms": 1e3 * got["floor_s"], "time over floor": got["ratio"]}
+    yield "floor", "one commit", figures
+
+
+def sql() -> Iterator[Row]:
+    workloads = "oltp_write_only,oltp_read_write,oltp_point_select,oltp_insert"
+    with cluster():
+        got = plait(f"bench sql --peer galera --over three --threads 8,32 --for 8s --rounds 1 --workloads {workloads}")
+
+    for case in got["cases"]:
+        own, peer = case["sides"]
+        label = f"`{case['workload'].removeprefix('oltp_')}`, {case['threads']} threads"
+        yield "sql", label, {"Plait": own["tps"], "Galera": peer["tps"], "ratio": case["ratio"]}
+        yield "sql-costs", label, {
+            "Plait's aborts": own["errors_per_s"], "Galera's aborts": peer["errors_per_s"],
+            "Plait's p95, ms": 1e3 * own["p95_s"], "Galera's p95, ms": 1e3 * peer["p95_s"],
+        }
+
+
+def queries() -> Iterator[Row]:
+    with cluster():
+        sets = plait("bench queries --rounds 3")["sets"]
+    for one in sets:
+        label = f"{one['set']}, {len(one['cases'])} queries"
+        yield "queries", label, {"ratio": 1 / one["ratio"], "ratio of the worst query": 1 / one["worst"]}
+
+
+def cache() -> Iterator[Row]:
+    with cluster():
+        small = plait("bench cache --tests set --bytes 3 --for 15s --rounds 1")["cases"]
+        small += plait("bench cache --tests get --bytes 3 --for 3s --rounds 1")["cases"]
+        large = plait("bench cache --tests set,get --bytes 1000,10000,100000 --pipelines 1 --for 3s --rounds 1")["cases"]
+    for case in sorted(small + large, key=lambda case: case["test"], reverse=True):
+        quorum, unconfirmed, redis = case["per_s"]
+        label = f"{case['test'].upper()}, {case['bytes']:,} bytes" + (", pipeline 16" if case["pipeline"] == 16 else "")
+        yield "cache", label, {"Redis, a second": redis, "ratio, `quorum`": quorum / redis, "ratio, `async`": unconfirmed / redis}
+
+    with cluster():
+        long = plait("bench cache --long keys,sunion,sort,set,get,unlink-script --rounds 1")["cases"]
+    for case in long:
+        quorum, unconfirmed, redis = case["ms"]
+        figures = {"Redis, ms": redis, "ratio, `quorum`": redis / quorum, "ratio, `async`": redis / unconfirmed}
+        yield "cache-long", f"`{case['command']}`", figures
+
+
+def files() -> Iterator[Row]:
+    with tempfile.TemporaryDirectory() as volume, cluster():
+        try:
+            mount = run(f"{TOP}/bench/peers/gluster.sh up {volume}").splitlines()[-1]
+            one = plait(f"bench files --peer {mount} --files 3000 --mib 32 --rounds 1")["steps"]
+            eight = plait(f"bench files --peer {mount} --files 800 --mib 1 --clients 8 --rounds 1")["steps"]
+        finally:
+            run(f"{TOP}/bench/peers/gluster.sh down {volume}")
+
+    for step, shared in zip(one, eight, strict=True):
+        own, peer = step["plait_per_s"], step["peer_per_s"]
+        figures = {"Plait": own, "GlusterFS": peer, "ratio": own / peer}
+        if not step["step"].endswith("MiB"):
+            figures["ratio, 8 clients"] = shared["plait_per_s"] / shared["peer_per_s"]
+        yield "files", step["step"], figures
+
+
+def script(name: str, words: str = "") -> str:
+    """Runs one of the shell scripts beside this one, in a new directory."""
+    return run(f"{TOP}/bench/{name}.sh {os.environ['PLAIT_HOME']}/{name} {words}")
+
+
+def size() -> Iterator[Row]:
+    own, peer = script("size", "100").split("\nMariaDB\n")
+    # A label, and the patterns of its figure for Plait and for MariaDB.
+    lines = [
+        ("load, s", "load: # s", "load: # s"),
+        ("processor time of all servers for the load, s", "three nodes: # s", "processor time # s"),
+        ("memory of one server, MB", "a node: memory # MB", "memory # MB"),
+        ("disk of one server without its log, MB", "checkpoints # MB", "disk # MB"),
+        ("start after a kill, s", "after a kill: # s", "after a kill: # s"),
+        ("start after a wipe, s", "after a wipe: # s", None),
+        ("change a column's type twice in a tenth of the rows, s", "twice: # s", "twice: # s"),
+        ("backup, s", "backup: # s", None),
+        ("restore, until the cluster serves, s", "serves: # s", None),
+        ("longest wait of the cache during the load, ms", "load: .*cache # ms", None),
+        ("longest wait of the files during the load, ms", "load: .*files # ms", None),
+        ("Magento's attributes, in a node's memory and in InnoDB's table, MB", "memory of a node # MB", "attributes: # MB"),
+    ]
+    for label, own_pattern, peer_pattern in lines:
+        figures = {"Plait": number(own_pattern, own)}
+        if peer_pattern:
+            figures["MariaDB"] = number(peer_pattern, peer)
+        yield "size", label, figures
+
+
+def listed(table: str, text: str, patterns: dict[str, str]) -> Iterator[Row]:
+    for label, pattern in patterns.items():
+        yield table, label, {"figure": number(pattern, text)}
+
+
+def backups() -> Iterator[Row]:
+    yield from listed("backups", script("backup", "100"), {
+        "the first backup, s": "first backup: # s",
+        "p99 of sysbench's read-write mix without a backup, ms": "without a backup: # ms",
+        "the same during a backup, ms": "during a backup: # ms",
+        "growth of the repository after 1 % of new data, %": "adds # %",
+        "a restore, until the cluster serves, s": "serves: # s",
+        "MariaDB loads the backup's SQL alone, s": "alone: # s",
+    })
+
+
+def projects() -> Iterator[Row]:
+    yield from listed("projects", script("deploy"), {
+        "memory of all four environments, MiB": "memory: # MiB",
+        "the longest request during five deploys, s": "longest took # s",
+        "requests that failed meanwhile": r"# of \d+ requests failed",
+    })
+
+
+def site() -> Iterator[Row]:
+    with tempfile.TemporaryDirectory() as application:
+        Path(application).chmod(0o755)
+        Path(application, "index.php").write_text("<?php usleep(200000);\n")
+        with cluster(f"site up --workers 4 --app {application}"):
+            url = plait("site status")["url"]
+            for web_nodes in [0, 3, 9]:
+                run(f"plait site scale --web {web_nodes}")
+                rate = number("Requests per second: +#", run(f"ab -t 5 -c 96 {url}"))
+                yield "site", str(web_nodes), {"requests a second": rate}
+
+
+def console() -> Iterator[Row]:
+    yield from listed("console", run(f"node {TOP}/tests/console/bench.js ready cost"), {
+        "from navigation to the first frame in a new browser profile, ms": "ready .*: median # ms",
+        "share of one processor that the console takes with four viewers, %": "takes # %",
+    })
+
+
+def playground() -> Iterator[Row]:
+    yield from listed("playground", run(f"node {TOP}/tests/console/play-bench.js 2 site"), {
+        "size of the site without the manual, MB": "size: # MB",
+        "the same with gzip, MB": "# MB with gzip",
+        "from navigation until three nodes serve, ms": "serve after # ms",
+        "speed of the module under load, as a multiple of real time": "# times real time",
+        "its memory after two minutes, MiB": "memory # MiB",
+        "going back a minute, slowest of five moments, ms": "to # ms",
+    })
+
+
+PARTS: list[Callable[[], Iterator[Row]]] = [
+    starts, alone, floor, sql, queries, cache, files, size, backups, projects, site, console, playground,
+]
+
+
+def main() -> None:
+    parts = {part.__name__: part for part in PARTS}
+    if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(parts):
+        sys.exit(f"usage: {sys.argv[0]} DIR [PART ...]; the parts are {', '.join(parts)}")
+
+    # An exception lets each part remove its cluster.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+
+    directory = Path(sys.argv[1]).resolve()
+    directory.mkdir(parents=True, exist_ok=True)
+    os.environ.update(PEER_FLUSH="1", PLAIT_ROUNDS="5", PLAIT_PORT_BASE="24000", PLAIT=run("which plait").strip())
+
+    for name in sys.argv[2:] or parts:
+        began = time.monotonic()
+        with tempfile.TemporaryDirectory(dir=directory) as home:
+            # The site's workers may run as another user.
+            Path(home).chmod(0o755)
+            os.environ["PLAIT_HOME"] = home
+            rows = list(parts[name]())
+        with open(directory / "figures.jsonl", "a") as figures:
+            figures.writelines(json.dumps(row) + "\n" for row in rows)
+        print(f"{name}: {len(rows)} rows in {time.monotonic() - began:.0f} s", flush=True)
+
+
+if __name__ == "__main__":
+    main()
