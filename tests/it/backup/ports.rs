@@ -1,25 +1,25 @@
 //! A verification and a restore start clusters for a moment. A client must never reach one, because its writes would be lost.
 
-use super::Home;
+use super::{Home, LIMIT};
 use plait_tests::ports::are_free;
+use plait_tests::wait;
 use std::collections::BTreeSet;
 use std::net::TcpStream;
-use std::time::Duration;
 
-const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// The place of the SQL front door in a block of ports.
 const DOOR: u16 = 6;
 
 /// Runs a command, and returns those of these blocks whose front door has opened meanwhile.
 fn opened_by(home: &Home, words: &[&str], bases: &[u16]) -> BTreeSet<u16> {
+    let is_open = |base: &&u16| TcpStream::connect(("127.0.0.1", **base + DOOR)).is_ok();
     let mut opened = BTreeSet::new();
     std::thread::scope(|scope| {
         let command = scope.spawn(|| home.plait(words).ok());
-        while !command.is_finished() {
-            opened
-                .extend(bases.iter().filter(|base| TcpStream::connect(("127.0.0.1", *base + DOOR)).is_ok()));
-            std::thread::sleep(LOOK_EVERY);
-        }
+        wait::until("the command ends", LIMIT, || {
+            let has_ended = command.is_finished();
+            opened.extend(bases.iter().filter(is_open));
+            if has_ended { Ok(()) } else { Err("it runs".to_owned()) }
+        });
     });
     opened
 }
