@@ -24,7 +24,7 @@ cluster *words: build-cluster
 
 # Build the playground as a static site in target/playground; installs Rust's target for WebAssembly
 playground:
-    ./client/play/site
+    ./client/learn/play/site
 
 # Build the manual as web pages with a search, in target/playground/manual; installs mdBook below target/
 manual:

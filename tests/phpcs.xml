@@ -1,7 +1,7 @@
 <?xml version="1.0"?>
 <ruleset name="Plait">
     <description>PSR-12 with strict types, for the PHP of the site's presets, the examples and the tests of sweeps.</description>
-    <file>../client/site/presets</file>
+    <file>../client/platform/site/presets</file>
     <file>examples</file>
     <file>it/sweep</file>
     <arg name="extensions" value="php"/>

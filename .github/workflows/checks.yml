@@ -64,7 +64,7 @@ jobs:
       - uses: actions/checkout@v4
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - run: cargo build --release --locked
-      - run: ./client/play/site
+      - run: ./client/learn/play/site
       - run: ./client/programs/manual
       - run: ./client/programs/dist target/release target/dist
       - uses: actions/upload-artifact@v4

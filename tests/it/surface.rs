@@ -290,7 +290,9 @@ fn declared(source: &Path, surface: &mut Surface) {
             surface.insert(format!("library {module} pub {head}"));
         }
     }
-    let routes = code("client/console/src/routes.rs".to_owned());
+    let console =
+        if source.join("client/cluster").exists() { "client/cluster/console" } else { "client/console" };
+    let routes = code(format!("{console}/src/routes.rs"));
     let paths = routes.split(".route(").skip(1).filter_map(|rest| rest.split('"').nth(1));
     surface.extend(paths.map(|path| format!("console {path}")));
 

@@ -21,7 +21,7 @@ const PURE: [&str; 12] = [
     "chaos/load",
     "chaos/check",
     "chaos/story",
-    "client/play",
+    "client/learn/play",
 ];
 
 /// For each Plait crate, the Plait crates that it may depend on. An unlisted crate may depend on none.
@@ -339,7 +339,7 @@ fn pure_rooms_are_pure() {
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.is_rust() && !s.is_test()) {
         let inside = |room: &&str| source.path.strip_prefix(room).is_some_and(|rest| rest.starts_with('/'));
-        if !PURE.iter().any(inside) || source.path == "client/play/build.rs" {
+        if !PURE.iter().any(inside) || source.path == "client/learn/play/build.rs" {
             continue;
         }
         for (number, line) in source.lines() {

@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn a_description_of_format_1_is_read_whole() {
-        let text = include_str!("../../../tests/fixtures/site-1.toml");
+        let text = include_str!("../../../../tests/fixtures/site-1.toml");
         let site: Site = toml::from_str(text).expect("it is a description");
         assert_eq!(toml::Table::try_from(&site).ok(), text.parse().ok());
         assert_eq!(site.application.jobs().expect("its jobs are sound").len(), 1);

@@ -1,4 +1,4 @@
-// The documents of `client/play`. Times are nanoseconds since the beginning of the run.
+// The documents of `client/learn/play`. Times are nanoseconds since the beginning of the run.
 
 interface Setup { seed?: number; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string }
 
