@@ -186,7 +186,16 @@ impl Machines {
 
 #[test]
 fn the_directory_of_33cc512_makes_a_cluster_that_can_be_attached() {
-    let mut it = Machines::of_release("33cc512");
+    can_be_attached("33cc512");
+}
+
+#[test]
+fn the_directory_of_9c9d5b9_makes_a_cluster_that_can_be_attached() {
+    can_be_attached("9c9d5b9");
+}
+
+fn can_be_attached(commit: &str) {
+    let mut it = Machines::of_release(commit);
     it.found();
     crate::surface::check_document("attach", &it.attach());
     it.store_a_row();

@@ -24,7 +24,7 @@ use stories::Story;
 type Surface = BTreeSet<String>;
 
 const LIMIT: Duration = Duration::from_secs(300);
-const RELEASES: [&str; 4] = ["1ae9333", "f661f95", "5a30c59", "33cc512"];
+const RELEASES: [&str; 5] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9"];
 
 /// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
 const GONE: [&str; 4] = [
@@ -52,6 +52,15 @@ const WITHOUT_CLUSTER: [&str; 11] = [
     "json plait-node config: ",
 ];
 const OF_PORTS: [&str; 3] = ["route ", "metric ", "sql "];
+/// Beginnings of the lines that tests give to [`check_document`].
+const OF_OTHER_TESTS: [&str; 6] = [
+    "json attach: ",
+    "json run: ",
+    "json sweep-doubled: ",
+    "json sweep-check: ",
+    "json sweep-valid: ",
+    "json aimed: ",
+];
 const LEASE_FACTS: &str = "json lease_usable: ";
 
 /// Fields whose own fields depend on what happened in the run.
@@ -330,7 +339,7 @@ fn routes_metrics_and_variables_are_kept() {
 #[test]
 fn each_line_of_each_release_is_checked_by_some_test() {
     let mut checked: Vec<String> = stories::ALL.iter().flat_map(prefixes).collect();
-    checked.extend(WITHOUT_CLUSTER.into_iter().chain(OF_PORTS).chain(["json attach: "]).map(str::to_owned));
+    checked.extend(WITHOUT_CLUSTER.into_iter().chain(OF_PORTS).chain(OF_OTHER_TESTS).map(str::to_owned));
     for commit in RELEASES {
         let offered = offered(commit);
         let unchecked: Vec<&str> = offered.lines().filter(|line| !begins_with_any(line, &checked)).collect();
@@ -356,6 +365,17 @@ fn each_command_is_in_a_story() {
 #[test]
 fn the_fields_of_a_cluster_are_kept() {
     check_story(&stories::CLUSTER);
+}
+
+/// `plait run` prints no document. It offers variables to its command.
+#[test]
+fn the_variables_of_a_run_are_kept() {
+    let cluster = Cluster::new("run-variables");
+    let ran = cluster.shell("env -i PLAIT_HOME=. PATH=\"$PATH\" plait run --timing-scale 4 -- env").ok();
+    let variables: Value = ran.out.lines().filter_map(|line| line.split_once('=')).collect();
+    if need::met("fuse", variables["PLAIT_FILES"].is_string(), "can't be used here") {
+        check_document("run", &variables);
+    }
 }
 
 #[test]
@@ -388,7 +408,6 @@ fn the_fields_of_the_site_are_kept() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_fields_of_projects_are_kept() {
     if need::site() && need::on_path("restic") {
         check_story(&stories::PROJECT);
@@ -396,7 +415,6 @@ fn the_fields_of_projects_are_kept() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_fields_of_the_real_services_are_kept() {
     if need::on_path("mariadbd") && need::on_path("redis-server") {
         check_story(&stories::REAL);
@@ -409,7 +427,6 @@ mod users_timing {
 
     /// A benchmark waits until the machine is quiet.
     #[test]
-    #[ignore = "long"]
     fn the_fields_of_the_benchmarks_are_kept() {
         if ["mariadbd", "redis-server", "sysbench"].into_iter().all(need::on_path) {
             let _alone = Turn::take(Company::Alone);

@@ -9,6 +9,7 @@ mod long;
 mod owner;
 
 use crate::readings::list;
+use crate::surface::check_document;
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::need;
 use plait_tests::tree::root;
@@ -127,6 +128,20 @@ fn each_faulty_checkout_is_found_and_no_sound_one() {
         finds_each_fault(&cluster, &FAULTY);
         accuses_no_sound_checkout(&cluster);
     }
+}
+
+#[test]
+fn the_fields_of_findings_and_aims_are_kept() {
+    if !has_drivers() {
+        return;
+    }
+    let cluster = shop("sweep-fields");
+    check_document("sweep-doubled", &verdict(&sweep_checked(&cluster, "retried-insert"), 1));
+    check_document("sweep-check", &verdict(&sweep_checked(&cluster, "old-read"), 1));
+    check_document("sweep-valid", &verdict(&sweep_checked(&cluster, "plain"), 0));
+
+    let aim = cluster.plait(&["aim", "answer-lost", "COMMIT", "--json"]).ok().json();
+    check_document("aimed", &json!({ "aim": aim, "status": { "faults": cluster.status()["faults"] } }));
 }
 
 #[test]

@@ -21,6 +21,7 @@ const SQL_ONLY: Release = Release { commit: "1ae9333", format: 3 };
 const THREE_SERVICES: Release = Release { commit: "f661f95", format: 7 };
 const WITH_BACKUPS: Release = Release { commit: "5a30c59", format: 8 };
 const WITH_PLAYGROUND: Release = Release { commit: "33cc512", format: 9 };
+const WITH_SWEEP: Release = Release { commit: "9c9d5b9", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -137,12 +138,26 @@ fn the_clusters_of_33cc512_open_whole() {
 }
 
 #[test]
+fn the_clusters_of_9c9d5b9_open_whole() {
+    opens_whole(WITH_SWEEP);
+}
+
+#[test]
 fn the_backup_of_33cc512_is_restored_whole() {
+    backup_is_restored_whole(WITH_PLAYGROUND);
+}
+
+#[test]
+fn the_backup_of_9c9d5b9_is_restored_whole() {
+    backup_is_restored_whole(WITH_SWEEP);
+}
+
+fn backup_is_restored_whole(release: Release) {
     if !(need::program("mariadb") && need::on_path("restic")) {
         return;
     }
     let cluster = Cluster::new("old-backup");
-    WITH_PLAYGROUND.unpack("-backup.tar.gz", ".backups", &cluster);
+    release.unpack("-backup.tar.gz", ".backups", &cluster);
     fs::rename(cluster.home.join(".backups/young"), cluster.home.join(".backups/t"))
         .expect("it was unpacked");
 
@@ -151,13 +166,22 @@ fn the_backup_of_33cc512_is_restored_whole() {
     restore.arg("--repo").arg(cluster.home.join(".backups/t/repository"));
     restore.arg("--key-file").arg(cluster.home.join(".backups/t/key"));
     run(restore.env("PLAIT_HOME", &cluster.home).env("PLAIT_NAME", "young"), LIMIT).ok();
-    WITH_PLAYGROUND.is_whole_on(&cluster, "n2");
+    release.is_whole_on(&cluster, "n2");
 }
 
 #[test]
 fn the_real_services_of_33cc512_open_whole() {
+    real_services_open_whole(WITH_PLAYGROUND);
+}
+
+#[test]
+fn the_real_services_of_9c9d5b9_open_whole() {
+    real_services_open_whole(WITH_SWEEP);
+}
+
+fn real_services_open_whole(release: Release) {
     let cluster = Cluster::new("old-real");
-    WITH_PLAYGROUND.unpack("-real.tar.gz", "real", &cluster);
+    release.unpack("-real.tar.gz", "real", &cluster);
     fs::rename(cluster.home.join("real"), cluster.dir()).expect("it was unpacked");
     let started = run(&mut up(&cluster), LIMIT * 5);
     if !need::met("real", started.code != Some(5), &format!("can't run here: {}", started.err)) {

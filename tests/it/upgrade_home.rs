@@ -63,6 +63,11 @@ fn the_site_backup_project_and_labs_of_33cc512_open_whole() {
     opens_whole("33cc512");
 }
 
+#[test]
+fn the_site_backup_project_and_labs_of_9c9d5b9_open_whole() {
+    opens_whole("9c9d5b9");
+}
+
 fn opens_whole(commit: &str) {
     if !(need::site() && need::on_path("restic")) {
         return;
