@@ -2,7 +2,7 @@
 
 use crate::operations::{Broken, End, KILL};
 use plait_tests::cluster::{Cluster, run};
-use plait_tests::need;
+use plait_tests::{need, wait};
 use std::time::Duration;
 
 #[test]
@@ -29,11 +29,34 @@ fn a_drill_judges_the_orders_of_ones_own_command() {
     cluster.down();
 }
 
+/// A comparison without `--port-base` searches for its ports.
+#[test]
+fn a_comparison_leaves_the_ports_of_a_stopped_cluster_in_another_data_directory() {
+    if !need::on_path("redis-server") {
+        return;
+    }
+    let cluster = Cluster::new("compare-ports");
+    let chosen_base = || {
+        let comparison = cluster.begin(&["compare", "--real", "cache", "load", "bank", "--for", "10m"]);
+        let base = wait::until("the first side runs", Duration::from_secs(120), || {
+            let listed = cluster.plait(&["ls", "--json"]).ok().json();
+            listed["clusters"][0]["port_base"].as_u64().ok_or(listed.to_string())
+        });
+        comparison.process().expect("it runs").signal(libc::SIGINT);
+        assert_eq!(comparison.end(Duration::from_secs(120)).code, Some(130));
+        base
+    };
+
+    let first = chosen_base();
+    let neighbour = Cluster::new("neighbour");
+    neighbour.shell(&format!("plait up --port-base {first} && plait down")).ok();
+    assert_ne!(chosen_base(), first);
+}
+
 mod long {
     use super::*;
 
     #[test]
-    #[ignore = "long"]
     fn both_sides_get_the_same_faults_and_nothing_stays() {
         let cluster = Cluster::new("compare");
         let base = cluster.base.to_string();

@@ -231,6 +231,26 @@ fn an_instructors_lab_runs_from_its_folder_and_leaves_the_users_clusters_alone()
 }
 
 #[test]
+fn no_lab_takes_the_ports_of_a_stopped_cluster_in_another_data_directory() {
+    let learner = Learner::new("ports");
+    let neighbour = Learner::new("neighbour");
+    let next = learner.base + 100;
+    let base_of_a_lab = || {
+        learner.plait(&["lab", "start", "1"]).ok();
+        let base = learner.plait(&["up", "--name", "lab", "--json"]).ok().json()["port_base"].clone();
+        learner.plait(&["lab", "reset"]).ok();
+        base
+    };
+
+    neighbour.plait(&["up", "--port-base", &next.to_string()]).ok();
+    neighbour.plait(&["down"]).ok();
+    assert_eq!(base_of_a_lab(), next + 100);
+
+    neighbour.plait(&["down", "--wipe"]).ok();
+    assert_eq!(base_of_a_lab(), next);
+}
+
+#[test]
 fn a_command_for_the_default_cluster_mentions_the_lab_that_runs() {
     let learner = Learner::new("mention");
     learner.plait(&["lab", "start", "3"]).ok();
@@ -275,7 +295,7 @@ mod long {
     use super::*;
 
     #[test]
-    #[ignore = "long"]
+    #[ignore = "nightly"]
     fn five_labs_show_on_the_real_servers_what_plait_hides() {
         // Galera takes no path with a space.
         let learner = Learner::in_directory(&format!("plait-labs-{}", std::process::id()));

@@ -11,14 +11,21 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+fn from_env(name: &str) -> Option<PathBuf> {
+    std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
+}
+
+/// The user's state directory, as XDG defines it.
+pub(crate) fn state_dir() -> Option<PathBuf> {
+    from_env("XDG_STATE_HOME").or_else(|| from_env("HOME").map(|home| home.join(".local/state")))
+}
+
 /// The directory that holds all clusters of a user.
 pub fn home(data_dir: Option<&Path>) -> Res<PathBuf> {
-    let from_env = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let chosen = data_dir
         .map(Path::to_path_buf)
         .or_else(|| from_env("PLAIT_HOME"))
-        .or_else(|| from_env("XDG_STATE_HOME").map(|state| state.join("plait")))
-        .or_else(|| from_env("HOME").map(|home| home.join(".local/state/plait")));
+        .or_else(|| state_dir().map(|state| state.join("plait")));
     let chosen = chosen.ok_or_else(|| {
         Fail::unfit("there is no place for clusters", "neither PLAIT_HOME, XDG_STATE_HOME nor HOME is set")
             .next("say where: `--data-dir DIR` or PLAIT_HOME=DIR")

@@ -5,9 +5,10 @@
 //! ports. `plait_proto::doors` lists the purpose of each port. The supervisor binds its own ports first and
 //! holds them until it exits, so two clusters can't use the same block.
 
-use crate::cluster::Cluster;
+pub mod claims;
+
 use crate::fail::{Fail, Res};
-use crate::home::{self, Place};
+use crate::home::Place;
 use crate::process;
 use crate::slot::Slot;
 use plait_load::Service;
@@ -179,29 +180,23 @@ fn ephemeral() -> RangeInclusive<u16> {
     ends.next().unwrap_or(32_768)..=ends.next().unwrap_or(60_999)
 }
 
-/// The first of these blocks that is free, and shares no port with a cluster beside `place`, even one that is down.
+/// The first of these blocks that is free, and shares no port with another cluster of this user, even one that is down.
 /// A block with ephemeral ports is the last resort.
 pub fn first_free(place: &Place, bases: impl Iterator<Item = u16>) -> Option<Block> {
-    in_order(bases, &used_beside(place), &ephemeral()).into_iter().find(|block| block.is_free())
+    in_order(bases, &claims::bases(place), &ephemeral()).into_iter().find(|block| block.is_free())
 }
 
 /// Reserves a block for [`ANY_BASE`].
 pub fn reserve_any(place: &Place) -> Res<(Block, TcpListener)> {
     let bases = (LOWEST_ANY_BASE..DEFAULT_BASE).step_by(BLOCK.into()).rev();
     let is_whole = |(block, _): &(Block, TcpListener)| block.is_free();
-    let blocks = in_order(bases, &used_beside(place), &ephemeral());
+    let blocks = in_order(bases, &claims::bases(place), &ephemeral());
     blocks.into_iter().filter_map(Block::reserve).find(is_whole).ok_or_else(|| {
         let why = format!(
             "every block of {BLOCK} from {LOWEST_ANY_BASE} to {DEFAULT_BASE} has a port that is taken"
         );
         Fail::unfit("no block of ports is free", why).next("run fewer clusters at a time")
     })
-}
-
-/// The first ports of the clusters in the directory of `place`.
-fn used_beside(place: &Place) -> Vec<u16> {
-    let clusters = home::names(&place.home).into_iter().map(|name| Place { name, ..place.clone() });
-    clusters.filter_map(|place| Some(Cluster::load(&place).ok()?.base)).collect()
 }
 
 fn in_order(bases: impl Iterator<Item = u16>, used: &[u16], ephemeral: &RangeInclusive<u16>) -> Vec<Block> {

@@ -295,6 +295,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     let cluster = Cluster::load(&place)?;
     let block = cluster.block();
     let doors = door::bind(block)?;
+    crate::ports::claims::record(&place);
     let socket = server::bind(&place).await?;
     let mut units = Units::default();
     for slot in Slot::ALL {
