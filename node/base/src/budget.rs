@@ -6,7 +6,7 @@
 //! Source: Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 /// Memory of the program itself: the stacks of the threads and of Lua, the mount's buffer, and the allocator's own needs.
 const PROGRAM_BYTES: u64 = 64 << 20;
@@ -64,6 +64,7 @@ struct Account {
     /// The usable bytes of the node with the lowest budget.
     lowest: AtomicU64,
     line: AtomicU64,
+    is_freeing: AtomicBool,
 }
 
 impl PartialEq for Budget {
@@ -92,7 +93,14 @@ impl Budget {
     /// `cache_setting` is `cache.memory_bytes_max`, or 0. `gauge` measures the process.
     pub fn new(bytes: u64, cache_setting: u64, gauge: fn() -> Reading) -> Budget {
         let (lowest, line) = (usable(bytes).into(), percent(usable(bytes), LINE_PERCENT).into());
-        Budget(Some(Arc::new(Account { bytes, cache_setting, gauge, lowest, line })))
+        Budget(Some(Arc::new(Account {
+            bytes,
+            cache_setting,
+            gauge,
+            lowest,
+            line,
+            is_freeing: false.into(),
+        })))
     }
 
     /// `None` if there is no limit.
@@ -115,6 +123,19 @@ impl Budget {
 
         account.lowest.store(lowest.map_or(own, usable).min(own), Relaxed);
         account.line.store(percent(own, LINE_PERCENT) + excess + excess / 2, Relaxed);
+    }
+
+    /// Notes whether a checkpoint or a garbage collection is under way, whose end frees memory.
+    pub fn set_freeing(&self, is_freeing: bool) {
+        if let Some(account) = &self.0 {
+            account.is_freeing.store(is_freeing, Relaxed);
+        }
+    }
+
+    /// Returns whether a write that does not fit now may fit after a wait.
+    #[inline]
+    pub fn is_freeing(&self) -> bool {
+        self.0.as_ref().is_some_and(|account| account.is_freeing.load(Relaxed))
     }
 
     /// One of so many equal parts of the cluster's lowest budget. Limits on what enters the log are such parts.

@@ -7,6 +7,7 @@ mod evict;
 mod fuzz;
 mod increments;
 mod long_scripts;
+mod memory;
 mod moving;
 mod pair;
 mod reference;

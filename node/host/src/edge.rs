@@ -57,6 +57,25 @@ pub fn serve<N: Net>(name: &str, shared: &Shared, door: Door<N>, tasks: &mut Joi
     }
 }
 
+/// Returns whether a request may hold so many bytes. While a checkpoint holds memory, it waits for a limited time.
+async fn admits_soon(budget: &plait_base::Budget, bytes: u64) -> bool {
+    const CHECK_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
+    const CHECKS_MAX: u32 = 2500;
+    /// A request above one such part of the budget is too large for the log, so waiting would not help.
+    const AWAITED_PARTS: u64 = 16;
+
+    for _ in 0..CHECKS_MAX {
+        if budget.admits(bytes) {
+            return true;
+        }
+        if !budget.is_freeing() || bytes > budget.part(AWAITED_PARTS) {
+            break;
+        }
+        tokio::time::sleep(CHECK_EVERY).await;
+    }
+    false
+}
+
 /// Returns once the node needs the bytes back that a connection holds while its client neither reads nor sends.
 async fn watch_memory(budget: &plait_base::Budget, held: usize) -> std::io::Error {
     const PATIENCE: std::time::Duration = std::time::Duration::from_millis(250);

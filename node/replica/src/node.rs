@@ -224,7 +224,11 @@ impl Replica {
             Input::DiskFailed { token, why } => {
                 self.stop(Stop::Disk { why: format!("write {token} could not be made durable: {why}") });
             }
-            Input::Checkpoint(answer) => self.checkpoint_answered(now, answer),
+            Input::Checkpoint(answer) => {
+                self.checkpoint_answered(now, answer);
+                // Writers may wait for the old versions that the checkpoint has kept.
+                self.collecting |= self.config.limits.budget.is_freeing();
+            }
             Input::Contents(answer) => self.contents_answered(now, answer),
             Input::Request { ticket, session, request } => self.asked(now, ticket, session, request),
             Input::Interrupt { session } => self.interrupt(session),
@@ -305,6 +309,7 @@ impl Replica {
             if self.collecting {
                 self.collect();
             }
+            self.config.limits.budget.set_freeing(self.collecting || self.checkpoints.is_running());
             self.consult(now);
             self.release();
             self.end_probes(now);

@@ -150,8 +150,12 @@ impl Session {
     pub fn waiting_state(&self) -> &'static str {
         use crate::session::Phase;
         use crate::session::action::Work;
+        use crate::session::work::WaitsFor;
         match self.job.as_ref().map(|job| &job.phase) {
             _ if self.awaits_lease() => "Waiting for a lease",
+            Some(Phase::Work(working)) if matches!(working.waits_for, WaitsFor::Memory(_)) => {
+                "Waiting for memory"
+            }
             Some(Phase::Work(working)) => match &working.work {
                 Work::Named(named) => named.waiting_state(),
                 _ => "Waiting for a lock",

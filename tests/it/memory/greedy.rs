@@ -38,13 +38,13 @@ fn greedy_clients_end_no_node() {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn ten_minutes_with_300_mib() {
     survives(300, 600);
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn ten_minutes_with_1_gib() {
     survives(1024, 600);
 }

@@ -130,10 +130,7 @@ for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'u
 
     cluster.plait(&["sql", "-e", "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, body TEXT)"]).ok();
     fill(&cluster, &thousand_rows(2000));
-    // A node that is this full may refuse a large value while it writes a checkpoint.
-    let fill_cache = || {
-        wait::until("the cache takes its values", LIMIT, || set_values(&cluster, "1", 30).map_or(Ok(()), Err))
-    };
+    let fill_cache = || assert_eq!(set_values(&cluster, "1", 30), None);
     fill_cache();
     assert!(cluster.shell(FILL_FILES).err.contains("No space left"));
 

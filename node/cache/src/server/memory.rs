@@ -51,6 +51,15 @@ impl Server {
         here.min(self.budget.part(CHANGE_PARTS)).max(self.budget.modest_bytes())
     }
 
+    /// Returns whether a change of an allowed size should wait for the memory that a checkpoint holds. It asks for twice
+    /// its room, because other threads allocate too until it is admitted.
+    pub(super) fn must_wait_for_memory(&self, bytes: u64) -> bool {
+        bytes > self.budget.modest_bytes()
+            && bytes <= self.budget.part(CHANGE_PARTS)
+            && self.budget.is_freeing()
+            && !self.budget.admits(2 * CHANGE_COPIES * bytes)
+    }
+
     pub(crate) fn admit_change(&self, bytes: u64) -> Done {
         if bytes <= self.budget.modest_bytes() || bytes <= self.change_bytes_max() {
             return Ok(());

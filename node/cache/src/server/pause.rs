@@ -22,6 +22,8 @@ pub(crate) struct Pause {
     waiting: Vec<u64>,
     /// If set, the node holds back each write of at least so many bytes.
     held_from: Option<usize>,
+    /// The size of the smallest change that waits for memory, in bytes.
+    lacking: Option<u64>,
 }
 
 impl Server {
@@ -38,8 +40,14 @@ impl Server {
     }
 
     /// Lets each write of at least `bytes_min` bytes wait, until a later call allows it. With `None`, none waits.
+    /// Also resumes the writes that have waited for memory, if their wait is over.
     pub fn hold_writes(&mut self, bytes_min: Option<usize>) {
-        if std::mem::replace(&mut self.pause.held_from, bytes_min) != bytes_min {
+        let has_changed = self.pause.held_from != bytes_min;
+        let has_memory = self.pause.lacking.is_some_and(|bytes| !self.must_wait_for_memory(bytes));
+
+        self.pause.held_from = bytes_min;
+        if has_changed || has_memory {
+            self.pause.lacking = None;
             self.wake_paused();
         }
     }
@@ -75,21 +83,31 @@ impl Server {
     /// True if the pause holds back this command. A command that will be refused is not held back.
     pub(super) fn holds_back(&mut self, cache: &Cache, client: &mut Client, args: Args) -> bool {
         let Pause { until, held_from, .. } = self.pause;
-        if until.is_none() && held_from.is_none() || client.user.is_none() || client.monitors {
+        let may_hold = until.is_some() || held_from.is_some() || self.budget.is_freeing();
+        if !may_hold || client.user.is_none() || client.monitors {
             return false;
         }
+
+        let queued = client.queued.as_ref().filter(|_| is(&args[0], "exec"));
+        let queued_bytes = queued.map_or(0, |queued| queued.bytes);
+        let bytes = queued_bytes + args.iter().map(<[u8]>::len).sum::<usize>();
+        let change = queued_bytes as u64 + super::memory::change_bytes(args);
+        let lacks_memory = self.must_wait_for_memory(change);
+        let is_held = lacks_memory || held_from.is_some_and(|min| bytes >= min);
+        if until.is_none() && (client.door == Door::Replica || !is_held) {
+            return false;
+        }
+
         let Ok(row) = table::find(args) else { return false };
-        let queued = client.queued.as_ref().filter(|_| row.name == "exec");
-        let bytes = queued.map_or(0, |queued| queued.bytes) + args.iter().map(<[u8]>::len).sum::<usize>();
-        if until.is_none() && (client.door == Door::Replica || held_from.is_some_and(|min| bytes < min)) {
-            return false;
-        }
         let waits = self.pause.all
             || queued.is_some_and(|queued| queued.may_write)
             || self.may_write(cache, row, args);
         if waits {
             client.is_paused = true;
             self.pause.waiting.push(client.id);
+        }
+        if waits && lacks_memory {
+            self.pause.lacking = Some(self.pause.lacking.map_or(change, |other| other.min(change)));
         }
         waits
     }

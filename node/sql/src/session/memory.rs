@@ -1,19 +1,26 @@
 //! What a session holds of its node's memory, and the check that a statement may go on to hold more.
 //!
 //! Operators ask the budget themselves as they grow (`execute/held.rs`). Transactions and temporary tables are checked
-//! here, after each slice.
+//! here, after each slice. A write that does not fit while old versions are being freed is undone, waits, and runs again.
 
-use super::{Phase, Session};
+use super::{Flow, Job, Phase, Progress, Session};
 use crate::local::Local;
-use crate::session::work::Working;
+use crate::session::work::{WaitsFor, Working};
+use plait_base::Mono;
 use plait_store::memory::FULL;
-use plait_store::{Error, Txn};
+use plait_store::{Error, Store, Txn};
+use std::ops::ControlFlow;
+use std::time::Duration;
 
 /// The remedy for a transaction that is too large.
 pub(crate) const WRITE_FEWER: &str = "Write or delete fewer rows in one transaction, for example with LIMIT";
 /// A transaction may take one such part of the cluster's lowest budget. Applying it costs each node about half as much.
 const TRANSACTION_PARTS: u64 = 2;
 const MUCH_BYTES: u64 = 64 << 20;
+/// Old versions are worth a wait from one such part of the budget on.
+const AWAITED_PARTS: u64 = 64;
+/// A statement that waits for memory checks it at this interval.
+const CHECK_EVERY: Duration = Duration::from_millis(20);
 
 impl Session {
     /// The memory that would be freed, or not be needed, if the session ended now.
@@ -56,5 +63,59 @@ impl Session {
             return Err(Error::Sql { code: FULL, state: "HY000", message });
         }
         Ok(())
+    }
+
+    /// Returns whether the statement was refused for its transaction's memory, and much memory is about to be freed.
+    pub(super) fn may_wait_for_memory(
+        &self,
+        working: &Working,
+        error: &Error,
+        store: &Store,
+        now: Mono,
+    ) -> bool {
+        matches!(error, Error::Sql { code: 1105, .. })
+            && !working.is_told
+            && self.expects_memory(working, now)
+            && store.old_bytes() >= self.vars.held.budget().part(AWAITED_PARTS)
+    }
+
+    /// All waits of one statement together end after `innodb_lock_wait_timeout`.
+    fn expects_memory(&self, working: &Working, now: Mono) -> bool {
+        let waited = now.since(working.lacks_memory_since.unwrap_or(now));
+        self.vars.held.budget().is_freeing() && waited < self.vars.lock_wait()
+    }
+
+    /// Undoes the statement, so that it holds no memory while it waits.
+    pub(super) fn wait_for_memory(
+        &mut self,
+        job: &mut Job,
+        mut working: Box<Working>,
+        store: &Store,
+        now: Mono,
+    ) -> Flow {
+        job.results.truncate(working.results_before);
+        if let (None, Some(txn)) = (&working.own, &mut self.txn) {
+            txn.forget();
+        }
+
+        working.lacks_memory_since.get_or_insert(now);
+        self.again(job, working, WaitsFor::Memory(store.old_bytes()))
+    }
+
+    /// Resumes the statement once half of `old_bytes` is freed, or no more is expected.
+    pub(super) fn waited_for_memory(
+        &self,
+        job: &mut Job,
+        working: Box<Working>,
+        old_bytes: u64,
+        store: &Store,
+        now: Mono,
+    ) -> ControlFlow<Flow, Box<Working>> {
+        if store.old_bytes() <= old_bytes / 2 || !self.expects_memory(&working, now) {
+            return ControlFlow::Continue(working);
+        }
+
+        job.phase = Phase::Work(working);
+        ControlFlow::Break(Flow::Return(Progress::Wait(now + CHECK_EVERY)))
     }
 }

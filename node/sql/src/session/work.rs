@@ -28,6 +28,8 @@ pub(crate) struct Working {
     overtaken_left: u32,
     /// The time of its first conflict since it last waited for a lock.
     pub(crate) retries_since: Option<Mono>,
+    /// The time at which it first waited for memory.
+    pub(crate) lacks_memory_since: Option<Mono>,
     /// The conflicts that it has lost against other nodes, and the units of work of all its runs.
     pub(crate) losses: u32,
     pub(crate) spent: u64,
@@ -54,6 +56,8 @@ pub(crate) enum WaitsFor {
     Position(Seqno, Option<Error>),
     /// Waits for a row lock. Holds the time at which the wait began.
     RowLock(Mono),
+    /// Waits until old versions of rows are freed. Holds their size when the wait began, in bytes.
+    Memory(u64),
     /// Has lost a deadlock, and is about to wait for the end of the transaction that has won.
     Winner,
 }
@@ -69,6 +73,7 @@ impl Working {
             tries_left,
             overtaken_left: OVERTAKEN_MAX,
             retries_since: None,
+            lacks_memory_since: None,
             losses: 0,
             spent: 0,
             is_told: false,
@@ -116,6 +121,9 @@ impl Session {
         if !matches!(turn, Turn::Done(Err(_)))
             && let Err(error) = self.admit_memory(&working, local)
         {
+            if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) {
+                return self.wait_for_memory(job, working, store, ctx.now.mono);
+            }
             if let Some(txn) = working.own.as_ref().or(self.txn.as_ref()) {
                 watch::if_large(txn, Some(job.text()), &mut self.vars);
             }
@@ -167,8 +175,10 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> ControlFlow<Flow, Box<Working>> {
-        let free =
-            matches!(working.waits_for, WaitsFor::Nothing | WaitsFor::Position(..) | WaitsFor::RowLock(_));
+        let free = matches!(
+            working.waits_for,
+            WaitsFor::Nothing | WaitsFor::Position(..) | WaitsFor::RowLock(_) | WaitsFor::Memory(_)
+        );
         if free && std::mem::take(&mut job.interrupted) {
             local.queues.count_wait(ctx.connection, ctx.now.wall);
             local.queues.leave(ctx.connection);
@@ -177,6 +187,9 @@ impl Session {
         ControlFlow::Break(match working.waits_for {
             WaitsFor::Nothing => return ControlFlow::Continue(working),
             WaitsFor::Position(..) => return self.waited_for_position(job, working, store, ctx.now.mono),
+            WaitsFor::Memory(old_bytes) => {
+                return self.waited_for_memory(job, working, old_bytes, store, ctx.now.mono);
+            }
             WaitsFor::Winner => {
                 local.queues.wait_for_winner(ctx.connection);
                 self.again(job, working, WaitsFor::RowLock(ctx.now.mono))
@@ -343,6 +356,9 @@ impl Session {
         match job.send(own, store, self.vars.held.budget(), ctx.now.mono) {
             Ok(None) => self.finished(job, working, ctx, None),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
+            Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {
+                self.wait_for_memory(job, working, store, ctx.now.mono)
+            }
             Err(error) => Flow::Fail(error),
         }
     }

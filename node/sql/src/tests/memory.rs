@@ -173,6 +173,72 @@ fn the_lowest_budget_limits_a_transaction_on_every_node() {
     assert!(cluster.nodes[2].store.usage().bytes < 5000, "only the refused statement was undone");
 }
 
+thread_local! {
+    /// What the gauge of the next test shows, in bytes.
+    static USED: std::cell::Cell<u64> = const { std::cell::Cell::new(0) };
+}
+
+#[test]
+fn a_write_waits_for_memory_that_is_being_freed_and_then_runs_once() {
+    let writes = [
+        ("UPDATE t SET n = n + 1, body = REPEAT('b', 1000)", 40),
+        ("INSERT INTO t SELECT id + 100, n, body FROM t", 40),
+        ("REPLACE INTO t SELECT id, n + 2, body FROM t", 60),
+        ("DELETE FROM t WHERE id > 0", 1),
+    ];
+    for (write, sum) in writes {
+        for begin in ["DO 1", "BEGIN"] {
+            for end in ["freed", "kept", "timed out", "killed"] {
+                let expected = match end {
+                    "freed" => (0, sum),
+                    "killed" => (1317, 20),
+                    _ => (1105, 20),
+                };
+                assert_eq!(write_without_memory(begin, write, end), expected, "{begin}; {write}: {end}");
+            }
+        }
+    }
+}
+
+/// Lets a write wait for memory, and ends that wait in some way. Returns the error's code or 0, and the sum of `n`.
+fn write_without_memory(begin: &str, write: &str, end: &str) -> (u16, i64) {
+    let (mut cluster, mut session) = filled();
+    done(&mut cluster, &mut session, "CREATE TABLE old AS SELECT id, REPEAT(body, 20) AS body FROM t");
+    done(&mut cluster, &mut session, "DROP TABLE old");
+    let gauge = || plait_base::budget::Reading { allocated: USED.get(), footprint: 0 };
+    let budget = plait_base::Budget::new(32 << 20, 0, gauge);
+    cluster.nodes[0].local = Local::new(slot(1)).with_budget(budget.clone());
+    done(&mut cluster, &mut session, begin);
+
+    USED.set(64 << 20);
+    budget.set_freeing(true);
+    session.start(Request::Sql { text: write.into(), multi: false }).unwrap();
+    assert!(matches!(cluster.nodes[0].run(&mut session), Progress::Wait(_)), "{write}");
+    assert_eq!(session.waiting_state(), "Waiting for memory");
+
+    let mut now = plait_base::Now::default();
+    match end {
+        "freed" => USED.set(0),
+        "timed out" => now.mono = now.mono + std::time::Duration::from_secs(51),
+        "killed" => session.interrupt(),
+        _ => {}
+    }
+    budget.set_freeing(matches!(end, "timed out" | "killed"));
+    let reply = match cluster.nodes[0].run_as(&mut session, 1, now) {
+        Progress::Order(op) => {
+            session.resume(Ok(cluster.order(op)));
+            cluster.finish(&mut session).reply
+        }
+        Progress::Reply { reply, .. } => reply,
+        other => panic!("it still waits: {other:?}"),
+    };
+
+    USED.set(0);
+    done(&mut cluster, &mut session, "COMMIT");
+    let rows = pairs_of(&done(&mut cluster, &mut session, "SELECT id, n FROM t")[0]);
+    (reply.err().map_or(0, |error| error.code().0), rows.iter().map(|(_, n)| n).sum())
+}
+
 fn statement() -> impl Strategy<Value = String> {
     let fixed = prop::sample::select(vec![
         "ALTER TABLE t ADD KEY long_key (body(60), n)",

@@ -186,7 +186,7 @@ impl<S: AsyncRead + AsyncWrite> Talk<'_, S> {
     /// Ends the connection with an error if the node can't spare the memory to read a command of this size.
     async fn admit_command(&mut self, bytes: usize) -> io::Result<()> {
         let budget = &self.port.doors.budget;
-        if bytes <= READ_BYTES || budget.admits(bytes as u64) {
+        if bytes <= READ_BYTES || crate::edge::admits_soon(budget, bytes as u64).await {
             return Ok(());
         }
         let why = budget.refusal("The command", "Send less at once");
