@@ -110,7 +110,6 @@ mod long {
 
     /// The log outgrows its usual bound during the transfer, and the leader changes.
     #[test]
-    #[ignore = "long"]
     fn a_slow_transfer_under_writes_is_needed_only_once() {
         let mut cluster = Cluster::new("slow-refill");
         for key in ["limits.checkpoint_log_bytes", "limits.log_bytes_max"] {
@@ -121,15 +120,12 @@ mod long {
         insert(&cluster, 1, 100, 40_000);
         let rows = std::thread::scope(|scope| {
             static ENDS: AtomicBool = AtomicBool::new(false);
-            static WRITES: AtomicBool = AtomicBool::new(true);
             let mut session = Raw::open(&cluster, 1);
             let writer = scope.spawn(move || {
                 // One write for each look keeps the rate below that of the link.
                 wait::until("the transfer ends", LIMIT, || {
                     // A write may be refused while the leader changes.
-                    if WRITES.load(Ordering::Relaxed) {
-                        session.query("INSERT INTO t (v) VALUES (REPEAT('y', 12000))");
-                    }
+                    session.query("INSERT INTO t (v) VALUES (REPEAT('y', 12000))");
                     ENDS.load(Ordering::Relaxed).then_some(()).ok_or_else(String::new)
                 });
             });
@@ -137,22 +133,15 @@ mod long {
                 let first = [1, 2].map(|node| account(&cluster, node)["log_first_index"].as_u64());
                 first.iter().all(|first| *first > Some(1)).then_some(()).ok_or(format!("{first:?}"))
             });
-            let has_arrived = |bytes_min: u64| {
-                wait::until("a part has arrived", LIMIT, || {
-                    let bytes = account(&cluster, 3)["snapshot_bytes"].as_u64();
-                    (bytes > Some(bytes_min)).then_some(()).ok_or(format!("{bytes:?}"))
-                });
-            };
 
-            // The logs are kept from the first fetch on. A cut between the offer and that fetch costs another offer.
-            WRITES.store(false, Ordering::Relaxed);
             for line in ["kill n3", "throttle n1,n2>n3 --rate 3mbit", "start n3 --refill --no-wait"] {
                 plait(&cluster, line).ok();
             }
-            has_arrived(0);
-            WRITES.store(true, Ordering::Relaxed);
+            wait::until("a part has arrived", LIMIT, || {
+                let bytes = account(&cluster, 3)["snapshot_bytes"].as_u64();
+                (bytes > Some(1 << 20)).then_some(()).ok_or(format!("{bytes:?}"))
+            });
 
-            has_arrived(1 << 20);
             plait(&cluster, "failover cache").ok();
             plait(&cluster, "start n3").ok();
             votes(&cluster, 3);
@@ -183,7 +172,6 @@ mod long {
 
     /// In each round one node keeps its disk, so no row may be lost. `PLAIT_ROUNDS` asks for more rounds.
     #[test]
-    #[ignore = "long"]
     fn any_sequence_of_commands_ends_in_a_serving_cluster() {
         let mut cluster = Cluster::new("walk");
         // Some nodes are then filled from the log, and some by a snapshot.

@@ -4,6 +4,7 @@
 //! Invariant: a run depends only on its plan. Each random decision is derived from the plan's seed and a key
 //! unique to that decision. So removing a fault does not change any other random decision.
 
+mod attributes;
 mod bad;
 mod checkpoints;
 mod draw;

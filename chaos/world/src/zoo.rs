@@ -124,7 +124,7 @@ impl Bug {
                 O::DuplicateApplied => &["chain"],
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::ProbeSkipsLog => &["probe"],
-                O::LagNotTold => &["log"],
+                O::LagNotTold | O::LagNotRelayed => &["log"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
                 O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
@@ -135,6 +135,7 @@ impl Bug {
                 | O::BootstrapFromCheckpoint
                 | O::WholeSnapshotDropped
                 | O::SnapshotBoundToTerm
+                | O::LogCutAfterOffer
                 | O::LogCutUnderTransfer => &["recovery"],
                 O::PinnedApart => &["chain", "count", "panic", "reseed", "ack", "ledger"],
                 O::ApplyPanics => &["panic"],
@@ -210,7 +211,7 @@ impl Bug {
                 "checkpoints"
             }
             Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
-            Bug::Order(order::Bug::LagNotTold) => "floods",
+            Bug::Order(order::Bug::LagNotTold | order::Bug::LagNotRelayed) => "floods",
             Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(
@@ -220,12 +221,14 @@ impl Bug {
                 | order::Bug::BootstrapFromCheckpoint
                 | order::Bug::WholeSnapshotDropped
                 | order::Bug::SnapshotBoundToTerm
+                | order::Bug::LogCutAfterOffer
                 | order::Bug::LogCutUnderTransfer,
             ) => crate::plan::RECOVERIES,
             Bug::Cache(
                 cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
             )
-            | Bug::Files(files::Bug::EndedLockWrites | files::Bug::CachedBeyondLease) => "failover",
+            | Bug::Files(files::Bug::EndedLockWrites) => "failover",
+            Bug::Files(files::Bug::CachedBeyondLease) => "attributes",
             Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
             Bug::Store(
                 store::Bug::IdsInterleaved

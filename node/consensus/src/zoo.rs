@@ -94,10 +94,14 @@ plait_base::planted_bugs! {
     SnapshotBoundToTerm,
     /// The entries after a snapshot are not kept beyond the usual size of the log while the snapshot is transferred.
     LogCutUnderTransfer,
+    /// The third node keeps the entries after a snapshot only once the receiver has got the offer.
+    LogCutAfterOffer,
     /// A checkpoint that overwrites a longer one keeps the rest of its bytes.
     OldTailKept,
     /// A probe is confirmed once its node may read, without a new entry in the log.
     ProbeSkipsLog,
     /// Writers wait for the checkpoints of their own node only, so the log of a slower node outgrows its bound.
     LagNotTold,
+    /// The leader does not tell one follower that the checkpoints of the other one lag.
+    LagNotRelayed,
 }

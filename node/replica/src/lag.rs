@@ -1,7 +1,8 @@
 //! The bound of the log: while the checkpoints of any node lag, writers of the cache and of the files wait.
 //!
 //! A node can cut its log only below its older checkpoint. If more than the bound is above that, the node writes
-//! checkpoints without a pause, and tells the others. Readers and SQL go on.
+//! checkpoints without a pause, and tells the others. The leader passes that on, because the followers may not reach each
+//! other. Readers and SQL go on.
 //! Invariant: writers wait only while a checkpoint or an export is under way that will end their wait.
 
 use crate::api::{Limits, Output};
@@ -27,6 +28,8 @@ pub(crate) struct Lag {
     is_own: bool,
     /// For each other node: until when it counts as lagging.
     others: [Mono; 3],
+    /// For each other node: whether it was last told to hold its writers.
+    told: [bool; 3],
 }
 
 impl Limits {
@@ -59,7 +62,7 @@ impl Replica {
     }
 
     /// Notes whether this node lags. The others hear of a change at once, and with `repeats` of a lag that lasts.
-    pub(crate) fn tend_lag(&mut self, repeats: bool) {
+    pub(crate) fn tend_lag(&mut self, now: Now, repeats: bool) {
         // An export keeps a copy of each key that changes meanwhile.
         let is_short = self.oldest_export().is_some() && self.config.limits.budget.pressure() > Pressure::Low;
         let lags = is_short || self.is_log_too_long();
@@ -68,10 +71,16 @@ impl Replica {
             self.event(Event::CheckpointLags { log_bytes: self.needed_log_bytes() });
         }
 
-        let is_understood = self.versions().protocol >= LAG_PROTOCOL;
-        if (has_changed || lags && repeats) && is_understood && !zoo::on(Bug::LagNotTold) {
-            for to in self.config.peers() {
-                let bytes = self.encode(&Frame::Lag(lags));
+        if self.versions().protocol < LAG_PROTOCOL || zoo::on(Bug::LagNotTold) {
+            return;
+        }
+        let relays = self.consensus.leads() && !zoo::on(Bug::LagNotRelayed);
+        for to in self.config.peers() {
+            let third_lags = to.others().any(|other| now.mono < self.lag.others[other.at()]);
+            let must_hold = lags || relays && third_lags;
+            if must_hold != self.lag.told[to.at()] || must_hold && repeats {
+                self.lag.told[to.at()] = must_hold;
+                let bytes = self.encode(&Frame::Lag(must_hold));
                 self.out.push(Output::Send { to, lane: Lane::Fast, bytes });
             }
         }

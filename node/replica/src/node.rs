@@ -282,7 +282,7 @@ impl Replica {
         self.tick_transfers(now);
         self.tick_checkpoints();
         self.tend_memory(now);
-        self.tend_lag(true);
+        self.tend_lag(now, true);
         self.tick_cache(now);
         self.tidy_files(now);
         self.files.kernel.tick(now.mono);
@@ -297,7 +297,7 @@ impl Replica {
             self.lead();
             self.apply(now);
             self.follow_versions();
-            self.tend_lag(false);
+            self.tend_lag(now, false);
             self.start_held_changes(now);
             self.run_sessions(now);
             self.run_cache(now);

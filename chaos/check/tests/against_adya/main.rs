@@ -149,7 +149,7 @@ impl Sum {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn lists_are_judged_as_adya_judges_them() {
     let mut sum = Sum::default();
     for seed in 0..1200 {

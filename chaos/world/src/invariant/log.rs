@@ -1,7 +1,8 @@
 //! No node's log outgrows its bound by more than what was on its way.
 //!
-//! Why it must hold in the profile `floods`: no message is lost, and no checkpoint fails. So each node hears within a
-//! round trip that one lags, and holds its writers back. Each of them has one write under way, and SQL writes little.
+//! Why it must hold in the profile `floods`: no checkpoint fails. A node that lags repeats that at each tick, and the leader
+//! passes it on. So each node that can write hears it soon, and holds its writers back. Each of them has one write under
+//! way, and SQL writes little.
 
 use super::Look;
 use crate::plan::floods::LOG_BYTES;

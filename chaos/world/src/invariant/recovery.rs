@@ -4,15 +4,16 @@
 //! - A node serves only if it votes. So if all three serve and one loses its disk, two voters are left.
 //! - A forced recovery needs no other node. It replays the log, and elects its node.
 //! - A snapshot holds only committed entries. So a node can use a whole snapshot however long it took, and whoever
-//!   leads by then. The leader keeps the entries after it, so the node goes on with the log.
+//!   leads by then. Both other nodes keep the entries after it from the offer on, so the node goes on with the log.
 //!
 //! These checks do not wait for the clients to stop, because a node may well rejoin an idle cluster and never a busy
 //! one. `live` checks at the end that the recovery which [`plait_base::reach::way`] chose has worked.
 //! Not checked: a second snapshot after another fault or an election. The new leader may have cut its log before it
 //! heard of the first one.
 
-use plait_base::Slot;
+use super::Look;
 use plait_base::reach::Way;
+use plait_base::{Index, Slot};
 
 /// Longest time for which the process of a forced recovery may run, in nanoseconds.
 pub const BOOTSTRAP_NS_MAX: u64 = 10_000_000_000;
@@ -33,6 +34,18 @@ pub fn bootstraps(slot: Slot, for_ns: u64) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("the forced recovery from {slot} has not ended after {} s", for_ns / 1_000_000_000))
+}
+
+/// Checks that a node still has the entries after the snapshot at `index`, which `receiver` begins to fetch.
+pub fn continues_snapshot(node: &Look, receiver: Slot, index: Index) -> Result<(), String> {
+    let first = node.status.log_first_index;
+    if first <= index.next().0 {
+        return Ok(());
+    }
+    Err(format!(
+        "{receiver} was offered a snapshot as of entry {}, and {} has cut its log before {first}",
+        index.0, node.slot
+    ))
 }
 
 /// The last snapshot that a process was sent since it last served.

@@ -27,7 +27,7 @@ use plait_base::Draws;
 /// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
 /// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
 /// In `checkpoints`, those are frequent, and fail or rot. In `probes`, clients probe a log that is mostly idle.
-pub const PROFILES: [&str; 22] = [
+pub const PROFILES: [&str; 23] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -50,6 +50,7 @@ pub const PROFILES: [&str; 22] = [
     "checkpoints",
     "probes",
     FLOODS,
+    "attributes",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -161,6 +162,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "gaps" => with_gaps(plan),
         "probes" => super::probes::probing(plan),
         FLOODS => super::floods::flooding(plan),
+        "attributes" => super::attributes::looking_up(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -185,7 +187,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
         "probes" if seed % 3 != 1 => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW, KILL_ALL, POWER_OFF]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "gaps" | "backups" | "handovers" | "probes" | FLOODS | RECOVERIES => Vec::new(),
+        "gaps" | "backups" | "handovers" | "probes" | "attributes" | FLOODS | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,

@@ -1,4 +1,5 @@
 //! The profile `floods`: clients write the cache and the files without a pause, while the checkpoints of a node are slow.
+//! Half of its seeds also lose messages.
 
 use super::{Fault, FaultKind, LoadPlan, Plan};
 use plait_base::Draws;
@@ -33,5 +34,17 @@ pub(super) fn flooding(mut plan: Plan) -> Plan {
         Fault { id, at_ms, until_ms: at_ms + 4500, kind }
     };
     plan.faults = (0..2).map(slow).collect();
+
+    if plan.seed.is_multiple_of(2) {
+        let kind = lossy(&mut draws);
+        plan.faults.insert(0, Fault { id: 2, at_ms: 2400, until_ms: 12_000, kind });
+    }
     plan
+}
+
+/// A fault that loses some or all of the messages in which a node says that it lags.
+fn lossy(draws: &mut Draws) -> FaultKind {
+    let a = draws.between(1, 3) as u8;
+    let per_mille = draws.between(10, 150);
+    if draws.chance(500) { FaultKind::Loss { per_mille } } else { FaultKind::Cut { a, b: a % 3 + 1 } }
 }

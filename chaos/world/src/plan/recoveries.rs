@@ -18,7 +18,7 @@ pub(super) fn recovering(mut plan: Plan) -> Plan {
         // The log is cut early and often, so the wiped node needs a snapshot, and the log outgrows its usual bound.
         (plan.limits.checkpoint_log_bytes, plan.limits.log_bytes_max) = (8 << 10, 0);
         plan.limits.chunk_bytes = 8 << 10;
-        slow_transfer(&mut d)
+        slow_transfer(&mut plan, &mut d)
     } else {
         plan.loads.retain(|load| load.kind != "files");
         sequence(&mut d)
@@ -37,7 +37,7 @@ pub(super) fn recovering(mut plan: Plan) -> Plan {
 /// Each fault is given with its beginning and its length, in ms.
 type Faults = Vec<(u64, u64, FaultKind)>;
 
-fn slow_transfer(d: &mut Draws) -> Faults {
+fn slow_transfer(plan: &mut Plan, d: &mut Draws) -> Faults {
     let (node, at_ms) = (d.between(1, 3) as u8, d.between(FAULTS_MS.0, FAULTS_MS.0 + 2000));
     let (write_us, read_back_ms) = (*d.pick(&[1000, 100_000, 700_000]), *d.pick(&[3000, 13_000, 15_000]));
     let mut faults = vec![
@@ -50,6 +50,15 @@ fn slow_transfer(d: &mut Draws) -> Faults {
             .pick(&[FaultKind::Pause { node }, FaultKind::Partition { node }, FaultKind::Kill { node }])
             .clone();
         faults.push((at_ms + d.between(500, 14_000), d.between(300, 2500), kind));
+    }
+
+    // The offer of the snapshot arrives late, and the other nodes write checkpoints meanwhile.
+    if d.chance(300) {
+        plan.limits.checkpoint_log_bytes = 32;
+        let delay_us = d.between(300_000, 1_200_000);
+        for from in (1..=3).filter(|from| *from != node) {
+            faults.push((at_ms + 10, 7000, FaultKind::Slow { from, to: node, delay_us, jitter_us: 0 }));
+        }
     }
     faults
 }

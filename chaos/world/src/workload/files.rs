@@ -22,6 +22,10 @@ use plait_replica::{Reply, Request};
 use scene::Scene;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The name of a narrow form of this workload, with only those names and attributes that kernels cache. One client on
+/// each node changes them, and the others look them up.
+pub const ATTRIBUTES: &str = "attributes";
+
 /// `RECORD_BYTES` is the size of one record in a log file. `CONTENT_BYTES` is the size of a file content,
 /// chosen to be too large for the Raft log (see `Limits::files_logged_bytes`).
 const RECORD_BYTES: usize = 8;
@@ -199,15 +203,17 @@ impl Files {
 
     /// Chooses the next operation for this key. If a required file is not known yet, the operation creates it or
     /// looks it up instead.
-    fn choose(&self, key: usize, draws: &mut Draws) -> What {
+    fn choose(&self, at: At, key: usize, draws: &mut Draws) -> What {
         let Key { files, paired, .. } = &self.keys[key];
-        let reads = draws.chance(self.plan.read_per_mille);
+        let is_narrow = self.plan.kind == ATTRIBUTES;
+        let reads = if is_narrow { at.client >= 3 } else { draws.chance(self.plan.read_per_mille) };
         let makes = draws.chance(500);
         let missing = |file: usize| {
             let first = if makes { What::Make(file) } else { What::Find(file) };
             files[file].is_none().then_some(first)
         };
-        let (file, write, read) = match draws.below(11) {
+        let choice = if is_narrow { *draws.pick(&[1, 3]) } else { draws.below(11) };
+        let (file, write, read) = match choice {
             0 => (Some(LOG), What::Append, What::ReadLog),
             1 => (Some(LOG), What::SetOwner, What::GetOwner),
             2 => (Some(BLOB), What::WriteBlob, What::ReadBlob),
@@ -341,7 +347,7 @@ impl Workload for Files {
 
     fn next(&mut self, at: At, _judge: &Judge, draws: &mut Draws) -> Task<Op> {
         let drawn = draws.below(self.keys.len() as u64) as usize;
-        let chosen = self.choose(drawn, draws);
+        let chosen = self.choose(at, drawn, draws);
         let left =
             self.left.iter().position(|(slot, ..)| *slot == at.slot).map(|left| self.left.remove(left));
         let (key, kind) = left.map_or((drawn, chosen), |(_, key, owner)| (key, What::Release(owner)));

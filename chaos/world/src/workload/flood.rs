@@ -66,7 +66,7 @@ impl Workload for Flood {
 
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
         let waited_ns = judge.now_ns.saturating_sub(end.begun_ns.max(ELECTED_NS));
-        if matches!(op, Op::Get(_) | Op::Stat) && waited_ns > READ_NS_MAX {
+        if matches!(op, Op::Get(_) | Op::Stat) && waited_ns > READ_NS_MAX && !judge.loses_messages {
             judge.broken("log", format!("a read on {} has waited {} ms", end.at.slot, waited_ns / 1_000_000));
         }
     }

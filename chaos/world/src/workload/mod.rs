@@ -83,6 +83,7 @@ pub fn names() -> Vec<&'static str> {
         "handovers",
         "probes",
         "flood",
+        files::ATTRIBUTES,
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
 }
@@ -315,7 +316,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "cache" => drive(plan, cache::Cache::new(plan.clone())),
         "increments" => drive(plan, increments::Increments::new(plan.clone())),
         "ddl" => drive(plan, ddl::Ddl::new(plan.clone())),
-        "files" => drive(plan, files::Files::new(plan.clone())),
+        "files" | files::ATTRIBUTES => drive(plan, files::Files::new(plan.clone())),
         "inserts" => drive(plan, inserts::Inserts::new(plan.clone())),
         "locks" => drive(plan, locks::Locks::new(plan.clone())),
         "orders" => drive(plan, orders::Orders::new(plan.clone())),

@@ -200,6 +200,12 @@ impl World {
             judge: Judge {
                 has_faults: !plan.faults.is_empty(),
                 bounds_log: plan.profile == crate::plan::floods::FLOODS,
+                loses_messages: plan.faults.iter().any(|fault| {
+                    matches!(
+                        fault.kind,
+                        crate::plan::FaultKind::Loss { .. } | crate::plan::FaultKind::Cut { .. }
+                    )
+                }),
                 ..Judge::new(plan.single)
             },
             loads,

@@ -172,6 +172,31 @@ impl World {
         delay_ns.min(until_ns.saturating_sub(now_ns))
     }
 
+    /// Checks the logs of the other nodes when a slow transfer begins, unless a fault has struck one of them.
+    pub(super) fn offer_taken(&mut self, receiver: Slot, index: Index) {
+        let spares_others = |fault: &crate::plan::Fault| match fault.kind {
+            FaultKind::Slow { to: node, .. }
+            | FaultKind::SlowTransfer { node, .. }
+            | FaultKind::WipeNext { node }
+                if usize::from(node) == receiver.at() + 1 =>
+            {
+                true
+            }
+            _ => self.now_ns < fault.at_ms * MS,
+        };
+        if self.hosts[receiver.at()].slow_transfer.is_none() || !self.plan.faults.iter().all(spares_others) {
+            return;
+        }
+
+        for other in receiver.others() {
+            if let Some(look) = self.look_at(other)
+                && let Err(why) = recovery::continues_snapshot(&look, receiver, index)
+            {
+                self.judge.broken("recovery", why);
+            }
+        }
+    }
+
     pub(super) fn transfer_begun(&mut self, slot: Slot) {
         let (now_ns, term) = (self.now_ns, self.look_at(slot).map_or(0, |look| look.status.term));
         let host = self.host(slot);

@@ -208,7 +208,8 @@ impl World {
             }
             Event::Consensus(Consensus::LogCut { below }) => self.log_cut(slot, below),
             Event::DuplicateAnswered { .. } => self.counts.duplicates_answered += 1,
-            Event::SnapshotBegun { from, .. } => {
+            Event::SnapshotBegun { from, index } => {
+                self.offer_taken(slot, index);
                 self.host(slot).receives_from = Some(from);
                 self.host(slot).caught_up = false;
                 self.transfer_begun(slot);

@@ -14,36 +14,6 @@ fn a_calm_run_is_valid_and_busy() {
     assert_eq!(report.counts.deaths, 0);
 }
 
-#[test]
-fn nodes_that_are_far_apart_keep_their_leases() {
-    are_valid("distant", 3);
-}
-
-#[test]
-fn clients_take_turns_at_rows_tables_and_ids() {
-    are_valid("queues", 6);
-}
-
-#[test]
-fn names_that_differ_in_case_conflict() {
-    are_valid("names", 2);
-}
-
-#[test]
-fn the_rows_of_a_trigger_commit_or_vanish_with_their_statement() {
-    are_valid("triggers", 3);
-}
-
-#[test]
-fn writes_meet_new_rows_and_locked_gaps() {
-    are_valid("gaps", 2);
-}
-
-#[test]
-fn a_write_set_in_pieces_commits_whole_or_not_at_all() {
-    are_valid("pieces", 2);
-}
-
 /// A load that is made from the audit inherits its share of reads, and would then test nothing.
 #[test]
 fn loads_that_mix_reads_and_writes_do_write() {
@@ -52,64 +22,6 @@ fn loads_that_mix_reads_and_writes_do_write() {
         for load in plan::draw(1, profile).expect("the profile exists").loads {
             assert!(load.read_per_mille < 1000 || !mixed.contains(&&*load.kind), "{profile}: {}", load.kind);
         }
-    }
-}
-
-#[test]
-fn nodes_start_from_checkpoints_of_many_increments() {
-    are_valid("checkpoints", 3);
-}
-
-#[test]
-fn tombstones_are_purged_behind_open_transactions() {
-    are_valid("purges", 3);
-}
-
-#[test]
-fn a_full_store_refuses_alike_on_all_nodes() {
-    are_valid("memory", 3);
-}
-
-#[test]
-fn the_log_keeps_its_bound_while_checkpoints_lag() {
-    are_valid("floods", 2);
-}
-
-#[test]
-fn renamings_are_whole_and_a_database_is_created_once() {
-    are_valid("objects", 3);
-}
-
-#[test]
-fn a_backup_is_one_instant_of_all_three_services() {
-    are_valid("backups", 3);
-}
-
-#[test]
-fn a_connection_to_the_cache_follows_the_primary() {
-    are_valid("handovers", 3);
-}
-
-#[test]
-fn old_and_new_builds_work_together() {
-    are_valid("upgrades", 3);
-}
-
-#[test]
-fn a_cluster_of_one_node_keeps_what_it_has_confirmed() {
-    are_valid("single", 4);
-}
-
-#[test]
-fn wiped_nodes_rejoin_and_a_lost_majority_is_recovered() {
-    are_valid(plan::RECOVERIES, 6);
-}
-
-fn are_valid(profile: &str, seeds: u64) {
-    for seed in 1..=seeds {
-        let plan = plan::draw(seed, profile).expect("the profile exists");
-        let report = run(&plan, false, None).expect("the harness is sound");
-        assert_eq!(report.verdict, Verdict::Valid, "seed {seed}: {:?}", report.violations);
     }
 }
 

@@ -1,8 +1,9 @@
 //! `plait chaos zoo` measures how well the simulator finds bugs. It plants each known bug and counts the
-//! seeds needed to detect that bug.
+//! seeds needed to detect that bug. Each seed that detects a bug must pass a control run without it.
 
 use crate::cli::ToDraw;
 use crate::progress::Progress;
+use plait_world::plan::Plan;
 use plait_world::run::{OurBug, Verdict, run};
 use plait_world::zoo::{self, Bug};
 use serde_json::json;
@@ -23,6 +24,8 @@ struct Row {
     /// For each check that was not expected to detect the bug: the number of seeds in which that check failed
     /// first.
     others: BTreeMap<String, u64>,
+    /// The command for each seed that has detected the bug, and also fails without it.
+    failed_controls: Vec<String>,
     seconds: f64,
 }
 
@@ -72,7 +75,7 @@ pub fn table(
         }
         rows.push(row);
     }
-    zoo::release(None);
+    let failed_controls: Vec<&String> = rows.iter().flat_map(|row| &row.failed_controls).collect();
     let missed: Vec<&str> =
         rows.iter().filter(|r| r.found.iter().any(Option::is_none)).map(|r| r.bug.name()).collect();
     let medians: Vec<f64> = rows.iter().filter_map(Row::median).map(|m| (m as f64).ln()).collect();
@@ -82,7 +85,7 @@ pub fn table(
             .iter()
             .map(|r| json!({ "bug": r.bug.name(), "room": r.bug.room(), "found": r.found, "median": r.median(), "must_be_seen_by": r.bug.must_be_seen_by(), "seen_by": r.seen_by, "others": r.others, "seconds": r.seconds }))
             .collect();
-        let value = json!({ "schema": "plait.zoo/1", "profile": profile, "seeds_max": seeds, "bugs": rows, "missed": missed, "geometric_mean_of_medians": mean });
+        let value = json!({ "schema": "plait.zoo/1", "profile": profile, "seeds_max": seeds, "bugs": rows, "missed": missed, "failed_controls": failed_controls, "geometric_mean_of_medians": mean });
         println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
     } else {
         println!(
@@ -93,8 +96,11 @@ pub fn table(
         if !missed.is_empty() {
             println!("missed within {seeds} seeds of some range: {}", missed.join(", "));
         }
+        for command in &failed_controls {
+            println!("this seed also fails without a planted bug: {command}");
+        }
     }
-    Ok(if missed.is_empty() { Verdict::Valid } else { Verdict::Invalid })
+    Ok(if missed.is_empty() && failed_controls.is_empty() { Verdict::Valid } else { Verdict::Invalid })
 }
 
 fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<Row, OurBug> {
@@ -132,10 +138,37 @@ fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<
         }
     });
     let (found, seen_by, our_bug, others) = row.into_inner().expect("no searcher panics while it adds up");
-    match our_bug {
-        Some(why) => Err(why),
-        None => Ok(Row { bug, found, seen_by, others, seconds: begun.elapsed().as_secs_f64() }),
+    let seconds = begun.elapsed().as_secs_f64();
+    zoo::release(None);
+    if let Some(why) = our_bug {
+        return Err(why);
     }
+
+    let control = ToDraw { bug: None, ..draw };
+    let failed_controls = failing_seeds(&control, &found, bug.needs_twins())?;
+    Ok(Row { bug, found, seen_by, others, failed_controls, seconds })
+}
+
+/// Runs the seed that was found in each range, and returns the commands of those that fail.
+fn failing_seeds(draw: &ToDraw, found: &[Option<u64>], twins: bool) -> Result<Vec<String>, OurBug> {
+    let mut commands = Vec::new();
+    for seed in (0..).zip(found).filter_map(|(range, n)| n.map(|n| range * RANGE + n)) {
+        if first_failure(&draw.plan(seed), twins)?.is_some() {
+            commands.push(draw.command(seed));
+        }
+    }
+    Ok(commands)
+}
+
+/// Runs a plan, and returns the name of the first check that fails. With `twins`, a second run must be identical.
+fn first_failure(plan: &Plan, twins: bool) -> Result<Option<String>, OurBug> {
+    let report = run(plan, twins, None)?;
+    if let Some(violation) = report.violations.first() {
+        return Ok(Some(violation.invariant.clone()));
+    }
+
+    let differs = twins && run(plan, true, None)?.hash != report.hash;
+    Ok(differs.then(|| "twin".to_owned()))
 }
 
 /// Counts the seeds of a range until one of the expected checks finds the bug, and returns that check.
@@ -149,18 +182,26 @@ fn search(
 ) -> Result<Option<(u64, String)>, OurBug> {
     for n in 1..=seeds {
         progress.now(format_args!("{}: seed {n} of at most {seeds} in range {}", bug.name(), range + 1));
-        let plan = draw.plan(range * RANGE + n);
-        let twins = bug.needs_twins();
-        let report = run(&plan, twins, None)?;
-        let mut by = report.violations.first().map(|violation| violation.invariant.clone());
-        if by.is_none() && twins && run(&plan, true, None)?.hash != report.hash {
-            by = Some("twin".to_owned());
-        }
-        match by {
+        match first_failure(&draw.plan(range * RANGE + n), bug.needs_twins())? {
             Some(by) if bug.is_seen_by(&by) => return Ok(Some((n, by))),
             Some(by) => *others.entry(by).or_default() += 1,
             None => {}
         }
     }
     Ok(None)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A bug of the simulated disk stands for a real one, which the control run still has.
+    #[test]
+    fn a_control_run_names_the_seed_that_fails() {
+        let sound = ToDraw { profile: "calm".to_owned(), workload: None, bug: None };
+        assert_eq!(failing_seeds(&sound, &[None, Some(1)], false).unwrap(), [""; 0]);
+
+        let broken = ToDraw { bug: Some("NoSync".to_owned()), ..sound };
+        assert_eq!(failing_seeds(&broken, &[None, Some(1)], false).unwrap(), [broken.command(RANGE + 1)]);
+    }
 }

@@ -24,7 +24,7 @@ pub(super) struct PeerLog {
     pub stored: Index,
     /// When the last message of that member arrived; `None` if none has arrived since this node started.
     pub heard: Option<Mono>,
-    /// When that member last said that it is being refilled.
+    /// When that member last said that it is being refilled, or that it offers a snapshot.
     pub refilled: Option<Mono>,
 }
 
@@ -67,7 +67,9 @@ impl Member {
         let is_recent = |at: Option<Mono>| at.is_some_and(|at| now.since(at) <= SILENCE_MAX);
         let stored =
             if peer.stored.next() < log.first() { log.prepared.as_ref()?.index } else { peer.stored };
-        let is_refilled = is_recent(peer.refilled) || group.snapshots.contains_key(&slot);
+        let is_refilled = is_recent(peer.refilled)
+            || group.snapshots.contains_key(&slot)
+            || self.snapshot_for(slot).is_some();
         let more =
             if is_refilled && !zoo::on(Bug::LogCutUnderTransfer) { config.log_refill_bytes_max } else { 0 };
         (is_recent(peer.heard) && stored.next() < below).then_some(config.log_bytes_max.max(more))

@@ -3,12 +3,14 @@
 //! That can take any time, and leaders may change meanwhile. So the member regularly sends both other nodes an
 //! envelope without messages, which names the snapshot as what it has stored. They then keep the entries that follow
 //! the snapshot (`old_entries`). A snapshot holds only committed entries, so it is valid under every later leader.
+//! The offer itself may arrive late. So from the offer on, the leader sends the same envelope on the member's behalf.
 
 use super::membership::conf_state;
 use super::{Effect, Member};
 use crate::envelope::Envelope;
 use crate::members::Members;
-use plait_base::{Index, Lane, MemberId, Mono, Now, Term};
+use crate::zoo::{self, Bug};
+use plait_base::{Index, Lane, MemberId, Mono, Now, Slot, Term};
 use raft::eraftpb::{self, MessageType};
 
 /// Ticks between two envelopes that say that this node is being refilled.
@@ -93,20 +95,42 @@ impl Member {
         self.group.peers.iter().filter(|peer| peer.stored == index).filter_map(|peer| peer.refilled).max()
     }
 
-    /// The last committed entry that the other nodes need not keep for this one.
+    /// Leader: the index of the prepared snapshot, if the member in `slot` needs it and has no later entry yet.
+    pub(super) fn snapshot_for(&self, slot: Slot) -> Option<Index> {
+        let log = self.group.raw.store();
+        let index = log.prepared.as_ref()?.index;
+        if !self.leads() || zoo::on(Bug::LogCutAfterOffer) {
+            return None;
+        }
+
+        let stored = self.group.peers[slot.at()].stored;
+        let needs_it = stored.next() < log.first() || self.group.snapshots.contains_key(&slot);
+        (needs_it && stored <= index).then_some(index)
+    }
+
+    fn offered_snapshot(&self) -> Option<Index> {
+        self.config.slot.others().find_map(|slot| self.snapshot_for(slot))
+    }
+
+    /// The last committed entry that the other nodes need not keep for this one, or for the receiver of its snapshot.
     pub(super) fn stored(&self) -> Index {
         let own = self.durable_index().min(self.commit());
         match self.group.refill.stage {
             Stage::Receives(index) => own.max(index),
-            _ => own,
+            _ => self.offered_snapshot().map_or(own, |index| own.min(index)),
         }
     }
 
-    /// At a tick: reminds the other nodes that this one is being refilled.
+    /// At a tick: reminds the other nodes to keep the entries after the snapshot that this one offers or receives.
     pub(super) fn tick_refill(&mut self) {
-        let leads = self.leads();
+        let is_under_way = if self.leads() {
+            self.offered_snapshot().is_some()
+        } else {
+            self.group.refill.stage != Stage::Done
+        };
         let refill = &mut self.group.refill;
-        if leads || refill.stage == Stage::Done {
+        if !is_under_way {
+            refill.ticks = 0;
             return;
         }
         if let Some(left) = refill.ticks.checked_sub(1) {
