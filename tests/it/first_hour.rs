@@ -136,7 +136,12 @@ fn a_drill_says_what_an_application_notices() {
     let rows = drill["drills"].as_array().expect("a list");
     assert_eq!(rows.len(), 4, "{ran}");
     for row in rows {
-        assert!(row["wait_s"].is_f64(), "{row}");
+        assert!(row["wait_s"].as_f64() > Some(0.0), "{row}");
+    }
+    // A silent node holds all writes until its lease has expired.
+    for done in ["cut off from the others", "frozen"] {
+        let row = rows.iter().find(|row| row["done"] == done).expect("each fault has a row");
+        assert!(row["wait_s"].as_f64() > Some(0.1), "{row}");
     }
     assert!(
         rows[0]["connections_lost"].as_u64() >= Some(1),

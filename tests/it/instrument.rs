@@ -18,6 +18,9 @@ use std::time::Duration;
 /// The most commands of advice that one sequence may need.
 const ADVICE_MAX: usize = 8;
 
+/// The most health checks that are taken of one state, while the client's results change.
+const ATTEMPTS_MAX: usize = 3;
+
 const SETUP: &str = "plait sql -e \"CREATE TABLE visits (id BIGINT AUTO_INCREMENT PRIMARY KEY, note TEXT);
     CREATE TABLE digits (d INT PRIMARY KEY); INSERT INTO digits VALUES (0),(1),(2),(3),(4),(5),(6),(7),(8),(9);
     CREATE TABLE log (a INT); INSERT INTO visits (note) SELECT REPEAT('x', 3000) FROM digits a, digits b, digits c\"";
@@ -111,15 +114,15 @@ fn on_each_service<T: Send>(work: impl Fn(&str) -> T + Sync) -> [T; 3] {
     })
 }
 
-/// Takes one reading while the client writes. It is judged if the client got the same before and after it.
-fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
+/// Runs `plait status` while the client writes. Also returns, for each service, what it got before, during and after that.
+fn observe(cluster: &Cluster) -> (Value, [Vec<Got>; 3]) {
     let before = on_each_service(|service| match client::write(cluster, service) {
         Got::Late => client::write(cluster, service),
         got => got,
     });
 
     let is_read = AtomicBool::new(false);
-    let (status, later) = std::thread::scope(|scope| {
+    let (status, mut results) = std::thread::scope(|scope| {
         let write_on = |service: &str| {
             let mut during = Vec::new();
             wait::until("the status is read", Duration::MAX, || {
@@ -129,7 +132,8 @@ fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
                 during.push(client::write(cluster, service));
                 Err(String::new())
             });
-            (during, client::write(cluster, service))
+            during.push(client::write(cluster, service));
+            during
         };
         let client = scope.spawn(move || on_each_service(write_on));
         let status = cluster.plait(&["status", "--json"]);
@@ -137,31 +141,51 @@ fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
         (status.ok().json(), client.join().expect("it ends"))
     });
 
-    for (at, (during, after)) in later.into_iter().enumerate() {
-        let (service, reading) = (SERVICES[at], &status["services"][at]);
-        count.readings += 1;
-        let is_confirmed = after != Got::No;
-        if (before[at] != Got::No) != is_confirmed {
-            continue;
-        }
-        // The reading may have met an outage, or its end, that lay wholly between the two.
-        let has_changed = after == Got::Late || during.iter().chain([&before[at]]).any(|got| *got != after);
-        if has_changed && reading["available"] != is_confirmed {
-            continue;
-        }
+    for (results, before) in results.iter_mut().zip(before) {
+        results.insert(0, before);
+    }
+    (status, results)
+}
 
-        count.judged += 1;
-        count.refusals += usize::from(after == Got::No);
-        count.hidden += usize::from(after == Got::No && is_claimed(&status, service));
-        assert_eq!(
-            reading["available"], is_confirmed,
-            "{story}\nthe client of {service} got {after:?}: {reading}\n{}",
-            status["sentence"]
-        );
-        if after == Got::No {
-            assert!(status["available"] == false && status["level"] == "down", "{story}\n{status}");
-            assert!(reading["cause"].is_string() && status["next"][0].is_string(), "{story}\n{status}");
+/// Compares the health check of each service with the client's results. If those have changed meanwhile, the check is taken
+/// again. Only the client decides that, so an agreement is dropped as often as a disagreement.
+fn judge(cluster: &Cluster, story: &str, count: &mut Count) {
+    let mut open = vec![0, 1, 2];
+    count.readings += open.len();
+
+    for attempt in 1..=ATTEMPTS_MAX {
+        let (status, results) = observe(cluster);
+        let is_steady = |at: &mut usize| {
+            let is_always = |wanted: Got| results[*at].iter().all(|got| *got == wanted);
+            let stays_slow = attempt == ATTEMPTS_MAX && !results[*at].contains(&Got::No);
+            is_always(Got::Yes) || is_always(Got::No) || stays_slow
+        };
+
+        for at in open.extract_if(.., is_steady) {
+            assert_agrees(&status, at, &results[at], story);
+            let is_refused = results[at].contains(&Got::No);
+            count.judged += 1;
+            count.refusals += usize::from(is_refused);
+            count.hidden += usize::from(is_refused && is_claimed(&status, SERVICES[at]));
         }
+        if open.is_empty() {
+            return;
+        }
+    }
+}
+
+fn assert_agrees(status: &Value, service: usize, results: &[Got], story: &str) {
+    let reading = &status["services"][service];
+    let is_acknowledged = !results.contains(&Got::No);
+    assert_eq!(
+        reading["available"], is_acknowledged,
+        "{story}\nthe client of {} got {results:?}: {reading}\n{}",
+        SERVICES[service], status["sentence"]
+    );
+
+    if !is_acknowledged {
+        assert!(status["available"] == false && status["level"] == "down", "{story}\n{status}");
+        assert!(reading["cause"].is_string() && status["next"][0].is_string(), "{story}\n{status}");
     }
 }
 
@@ -205,7 +229,8 @@ fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
     }
     judge(cluster, &story, count);
 
-    for _ in 0..draws.below(3) {
+    let faults = if kind.faults.is_empty() { 0 } else { draws.below(3) };
+    for _ in 0..faults {
         let fault = *draws.pick(kind.faults);
         let command = format!("plait {}", aim(fault, &mut draws));
         // A fault may be impossible after the earlier ones.
@@ -221,11 +246,12 @@ fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
     println!("{story}\n");
 }
 
-fn check(cluster: &Cluster, kind: &Kind, sequences: u64) {
+/// Runs one sequence for each state, unless `PLAIT_ROUNDS` is set.
+fn check(cluster: &Cluster, kind: &Kind) {
     let first = std::env::var("PLAIT_FIRST_SEED").map_or(0, |seed| seed.parse().expect("a number"));
     let mut count = Count::default();
     cluster.shell(SETUP).ok();
-    for seed in first..first + need::rounds(sequences) {
+    for seed in first..first + need::rounds(kind.states.len() as u64) {
         sequence(cluster, kind, seed, &mut count);
         wait::until("the cache has no bound again", Duration::from_secs(120), || {
             let ran = cluster.shell("plait cache CONFIG SET maxmemory 1gb");
@@ -234,20 +260,24 @@ fn check(cluster: &Cluster, kind: &Kind, sequences: u64) {
     }
 
     println!("{count:?}");
-    assert!(2 * count.judged >= count.readings, "too few readings were judged: {count:?}");
+    assert!(10 * count.judged >= 9 * count.readings, "too few readings were judged: {count:?}");
     assert!(count.hidden > 0, "a judgement from the servers' states alone would pass too: {count:?}");
 }
 
 #[test]
-#[ignore = "long"]
 fn the_readings_of_plaits_services_are_what_a_client_sees() {
-    check(&Cluster::up("instrument"), &OWN, 5);
+    check(&Cluster::up("instrument"), &OWN);
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn the_readings_of_the_real_services_are_what_a_client_sees() {
     if let Some(cluster) = crate::real::start("instrument-real", &[]) {
-        check(&cluster, &REAL, 3);
+        check(&cluster, &REAL);
     }
+}
+
+/// The short form of the test above: each bad state, without further faults.
+pub fn each_real_state_is_what_a_client_sees(cluster: &Cluster) {
+    check(cluster, &Kind { faults: &[], ..REAL });
 }

@@ -5,6 +5,16 @@ use crate::readings::{begin_load, doctors_complaint, end_load, follow, list};
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 
+/// These share one cluster, because Galera takes long to start. Each but the last leaves it healthy.
+#[test]
+fn each_incident_of_an_operator_is_diagnosed() {
+    let Some(cluster) = start("real-operator", &[]) else { return };
+    servers_that_refuse_or_hold_their_clients_are_not_called_available(&cluster);
+    a_split_brain_is_named_and_so_are_the_rows_that_it_leaves(&cluster);
+    a_long_script_is_named_as_the_cause(&cluster);
+    a_long_write_set_is_named_as_the_cause(&cluster);
+}
+
 fn explained(cluster: &Cluster, text: &str) -> String {
     wait::until(&format!("`explain` tells: {text}"), WAIT_MAX, || {
         let told =
@@ -23,21 +33,18 @@ fn split(cluster: &Cluster, table: &str) {
     cluster.shell(&format!("plait sql n1 -e 'INSERT INTO {table} VALUES (1, 0)' && plait sql n3 -e 'INSERT INTO {table} VALUES (3, 0)' && plait heal")).ok();
 }
 
-#[test]
-#[ignore = "long"]
-fn a_split_brain_is_named_and_so_are_the_rows_that_it_leaves() {
-    let Some(cluster) = start("real-split", &[]) else { return };
-    split(&cluster, "t");
+fn a_split_brain_is_named_and_so_are_the_rows_that_it_leaves(cluster: &Cluster) {
+    split(cluster, "t");
     let status = cluster.status();
     assert!(
         status["level"] == "impaired" && status["sentence"].to_string().contains("split brain"),
         "{status}"
     );
-    assert!(doctors_complaint(&cluster).contains("split brain"));
+    assert!(doctors_complaint(cluster).contains("split brain"));
     for what in ["ready", "available", "equal"] {
         assert!(cluster.plait(&["wait", "--for", what]).refused(6).err.contains("wipe n3"));
     }
-    explained(&cluster, "made a Primary component by itself");
+    explained(cluster, "made a Primary component by itself");
 
     // After a plain restart, n3 fails to join, or joins with its own row. That depends on the positions of both sides.
     let restarted = cluster.shell("plait stop n3 && plait start n3");
@@ -45,37 +52,34 @@ fn a_split_brain_is_named_and_so_are_the_rows_that_it_leaves() {
         if restarted.code == Some(0) { cluster.plait(&["wait", "--for", "equal"]) } else { restarted };
     assert!(found.code != Some(0) && found.err.contains("plait wipe n3"), "{found}");
     follow(
-        &cluster,
+        cluster,
         &found.err.lines().find(|line| line.contains("plait wipe n3")).expect("an advice").into(),
     );
     cluster.shell("plait wait && plait wait --for equal").ok();
 
     cluster.plait(&["sql", "n3", "-e", "SET wsrep_on = OFF; INSERT INTO t VALUES (3, 0)"]).ok();
-    assert_eq!(value(&cluster, "n3", "SELECT MAX(id) FROM t"), 3);
+    assert_eq!(value(cluster, "n3", "SELECT MAX(id) FROM t"), 3);
     assert!(cluster.plait(&["wait", "--for", "equal"]).refused(1).err.contains("shop.t"));
-    assert!(doctors_complaint(&cluster).contains("shop.t"));
+    assert!(doctors_complaint(cluster).contains("shop.t"));
 
     let _may_be_refused = cluster.plait(&["sql", "n3", "-e", "UPDATE t SET n = 1"]);
-    shows(&cluster, 0, "n3", "Inconsistent");
+    shows(cluster, 0, "n3", "Inconsistent");
     assert!(cluster.plait(&["start", "n3"]).refused(6).err.contains("plait stop n3"));
-    explained(&cluster, "became Inconsistent");
-    follow(&cluster, &cluster.status()["next"][0]);
+    explained(cluster, "became Inconsistent");
+    follow(cluster, &cluster.status()["next"][0]);
     cluster.shell("plait wait && plait wait --for equal").ok();
-    assert_eq!(value(&cluster, "n3", "SELECT MAX(id) FROM t"), 1);
+    assert_eq!(value(cluster, "n3", "SELECT MAX(id) FROM t"), 1);
 }
 
-#[test]
-#[ignore = "long"]
-fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
-    let Some(cluster) = start("real-held", &[]) else { return };
+fn servers_that_refuse_or_hold_their_clients_are_not_called_available(cluster: &Cluster) {
     cluster
         .shell("plait cache SET a b && plait cache CONFIG SET maxmemory-policy noeviction maxmemory 1")
         .ok();
     let status = cluster.status();
     assert!(status["available"] == false && status["real"][1]["available"] == false, "{status}");
-    assert!(doctors_complaint(&cluster).contains("memory bound"));
+    assert!(doctors_complaint(cluster).contains("memory bound"));
     cluster.plait(&["wait", "--timeout", "200ms"]).refused(4);
-    follow(&cluster, &status["next"][0]);
+    follow(cluster, &status["next"][0]);
     assert_eq!(
         cluster.shell("plait cache KEYS '*'").ok().out.lines().count(),
         1,
@@ -85,10 +89,10 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
     assert!(cluster.plait(&["failover", "cache"]).ok().out.contains("Redis loses"));
     cluster.shell("plait wait && plait kill n2/redis && plait start n2/redis && plait kill n2/galera && plait start n2/galera").ok();
     assert_eq!(cluster.status()["real"][0]["nodes"]["n2"]["serves"], true, "the start has waited");
-    assert!(!explained(&cluster, "n2/redis was killed").contains("no copy of the database"));
+    assert!(!explained(cluster, "n2/redis was killed").contains("no copy of the database"));
 
     // The reader waits for a lock until the row has changed.
-    let mut writer = plait_tests::raw::Raw::open(&cluster, 1);
+    let mut writer = plait_tests::raw::Raw::open(cluster, 1);
     for statement in [
         "CREATE TABLE s (id INT PRIMARY KEY, n INT)",
         "INSERT INTO s VALUES (1, 0)",
@@ -100,7 +104,7 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
     let reader = cluster.begin(&["sql", "n1", "-e", stale]);
     wait::until("the reader waits", WAIT_MAX, || {
         let waiting = value(
-            &cluster,
+            cluster,
             "n1",
             "SELECT COUNT(*) FROM information_schema.processlist WHERE state = 'User lock'",
         );
@@ -113,7 +117,6 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available() {
 }
 
 #[test]
-#[ignore = "long"]
 fn productions_own_files_start_and_their_promises_are_told() {
     let files = Cluster::new("real-files");
     let my_cnf = [
@@ -158,26 +161,29 @@ fn productions_own_files_start_and_their_promises_are_told() {
     assert_eq!([1, 2, 3].into_iter().filter(has_joined_alone).count(), 1);
 }
 
-#[test]
-#[ignore = "long"]
-fn a_long_script_and_a_long_write_set_are_named_as_causes() {
-    let Some(cluster) = start("real-busy", &[]) else { return };
-    let says = |texts: &[&str]| {
-        wait::until(&format!("the status names {texts:?}"), WAIT_MAX, || {
-            let status = cluster.status();
-            let is_named = texts.iter().any(|text| status["findings"].to_string().contains(text));
-            if is_named && status["level"] != "good" { Ok(()) } else { Err(status["sentence"].to_string()) }
-        });
-    };
+fn says(cluster: &Cluster, texts: &[&str]) {
+    wait::until(&format!("the status names {texts:?}"), WAIT_MAX, || {
+        let status = cluster.status();
+        let is_named = texts.iter().any(|text| status["findings"].to_string().contains(text));
+        if is_named && status["level"] != "good" { Ok(()) } else { Err(status["sentence"].to_string()) }
+    });
+}
+
+fn a_long_script_is_named_as_the_cause(cluster: &Cluster) {
+    let status = cluster.status();
+    let is_primary = |node: &&str| status["real"][1]["nodes"][*node]["is_primary"] == true;
+    let primary = ["n1", "n2", "n3"].into_iter().find(is_primary).expect("Redis has a primary");
 
     // Sentinel ends a long script at once, unless it has written something.
     cluster
         .shell("plait cache EVAL \"redis.call('SET', 'a', 1) while true do end\" 0 >/dev/null 2>&1 &")
         .ok();
-    says(&["runs a long script"]);
-    explained(&cluster, "was busy with a long script");
-    cluster.shell("plait kill n1/redis && plait start n1/redis").ok();
+    says(cluster, &["runs a long script"]);
+    explained(cluster, "was busy with a long script");
+    cluster.shell(&format!("plait kill {primary}/redis && plait start {primary}/redis")).ok();
+}
 
+fn a_long_write_set_is_named_as_the_cause(cluster: &Cluster) {
     // The others need hours for this DELETE, because they scan the table for each row.
     cluster
         .plait(&[
@@ -188,6 +194,6 @@ fn a_long_script_and_a_long_write_set_are_named_as_causes() {
         ])
         .ok();
     cluster.plait(&["sql", "n1", "-e", "DELETE FROM log ORDER BY a DESC"]).ok();
-    says(&["applied one change of another node", "Flow control holds"]);
+    says(cluster, &["applied one change of another node", "Flow control holds"]);
     cluster.plait(&["kill", "all"]).ok();
 }

@@ -95,9 +95,9 @@ fn a_refusal_of_sql_is_that_of_a_minority(cluster: &Cluster) {
     assert_eq!(statements.map(|statement| alone.query(statement)), aimed);
 }
 
+/// The health checks share this cluster, because Galera takes long to start.
 #[test]
-#[ignore = "long"]
-fn the_real_services_give_the_same_findings_and_the_same_errors() {
+fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() {
     let Some(cluster) = crate::real::start("sweep-real", &[]).filter(|_| has_drivers()) else { return };
     make_tables(&cluster);
 
@@ -109,10 +109,12 @@ fn the_real_services_give_the_same_findings_and_the_same_errors() {
     a_conflict_is_that_of_galera(&cluster);
     a_race_is_that_of_two_nodes(&cluster);
     a_refusal_of_sql_is_that_of_a_minority(&cluster);
+
+    cluster.shell("plait heal && plait wait --timeout 5m").ok();
+    crate::instrument::each_real_state_is_what_a_client_sees(&cluster);
 }
 
 #[test]
-#[ignore = "long"]
 fn wordpress_doubles_a_comment_and_its_site_is_as_it_was_afterwards() {
     if !need::site() || !need::program("curl") {
         return;
