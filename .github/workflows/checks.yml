@@ -19,7 +19,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - run: cargo build-cluster && ./target/release/plait up && ./target/release/plait down
       - run: ./tests/run
@@ -27,27 +27,31 @@ jobs:
   # The tests of real services need Debian's packages, root, FUSE and network namespaces.
   all:
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 360
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
       - run: rustup component add clippy rustfmt
       - run: apt-get update -q && apt-get install -qy bzip2 fuse3 systemd
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v6
         with:
           node-version: 20
-      - name: All checks
+      # Firefox refuses to run as root in the runner's home, which belongs to another user.
+      - name: CI
         if: github.event_name != 'schedule'
-        run: PLAIT_CI_DIR='' ./.ci/run
-      - name: Fresh seeds
+        run: HOME=/root ./.ci/run
+      - name: Nightly tier
         if: github.event_name == 'schedule'
-        run: ./tests/run soak 120
-      - uses: actions/upload-artifact@v4
+        run: HOME=/root PLAIT_REQUIRE=all ./tests/run nightly
+      - name: Fresh seeds
+        if: github.event_name == 'schedule' && !cancelled()
+        run: HOME=/root ./tests/run soak 120
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: logs
@@ -57,21 +61,68 @@ jobs:
 
   packages:
     if: github.event_name != 'schedule'
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
     # The programs need a C library that is as new as the builder's, so an older system builds them.
-    runs-on: ubuntu-22.04
+    container: ubuntu:22.04
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: apt-get update -q && apt-get install -qy build-essential curl git
+      - uses: actions/checkout@v6
+      - uses: dtolnay/rust-toolchain@master
+        with:
+          toolchain: "1.95"
       - run: cargo build --release --locked
       - run: ./client/learn/play/site
       - run: ./client/programs/manual
       - run: ./client/programs/dist target/release target/dist
-      - uses: actions/upload-artifact@v4
+      - run: apt-get install -qy --no-install-recommends ./target/dist/*.deb && plait run -- plait sql -e 'SELECT 1'
+      - if: runner.arch == 'X64'
+        run: tar -C target -czf target/dist/playground.tar.gz playground
+      - uses: actions/upload-artifact@v6
         with:
-          name: packages
+          name: packages-${{ runner.arch }}
           path: target/dist/
-      - uses: actions/upload-artifact@v4
+
+  publish:
+    if: github.ref_type == 'tag'
+    needs: [newcomer, all, packages]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    environment: github-pages
+    permissions:
+      contents: write
+      packages: write
+      pages: write
+      id-token: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
         with:
-          name: playground
-          path: target/playground/
+          pattern: packages-*
+          merge-multiple: true
+          path: dist
+      - name: Container image
+        run: |
+          image="ghcr.io/${GITHUB_REPOSITORY,,}"
+          sudo apt-get update -q && sudo apt-get install -qy buildah qemu-user-static
+          buildah build --file Containerfile --platform linux/amd64,linux/arm64 --manifest plait dist
+          buildah login --username "$GITHUB_ACTOR" --password-stdin "$image" <<<"$GH_TOKEN"
+          buildah manifest push --all plait "docker://$image:$GITHUB_REF_NAME"
+          buildah manifest push --all plait "docker://$image:latest"
+          echo "The container image is \`$image:$GITHUB_REF_NAME\`. CHANGELOG.md lists the changes." >notes.md
+      - name: Archives and Debian packages
+        working-directory: dist
+        run: |
+          sha256sum -- *.tar.gz *.deb >SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file ../notes.md ./*
+      - name: Playground and manual
+        run: tar -xzf dist/playground.tar.gz
+      - uses: actions/upload-pages-artifact@v5
+        with:
+          path: playground
+      - uses: actions/deploy-pages@v5
