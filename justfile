@@ -34,22 +34,22 @@ manual:
 dist: build playground manual
     ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
 
-# Check the simulator and real clusters; `just test features` checks each feature, and `just test fmt real` runs only these steps
+# Check the simulator and real clusters; `just test nightly` runs the long tier, and `just test fmt real` runs only these steps
 test *steps:
     ./tests/run "$@"
 
-# Run the checks of CI: `test`, then all other steps; a skipped test is a failure
+# Run the checks of CI: `test`, the linters and each feature; a skipped test is a failure
 ci:
     ./.ci/run
 
-# Try fresh seeds, all planted bugs and the optional services, for at least this many minutes
+# Try fresh seeds for at least this many minutes
 soak minutes="60":
     ./tests/run soak "$1"
 
 # Format the code, and run clippy as CI does
 lint:
     cargo fmt --all
-    cargo clippy --profile test --workspace --all-targets -- -D warnings
+    cargo clippy --profile test --workspace --features plait/zoo --target-dir {{ quote(target / "lint") }} --all-targets -- -D warnings
 
 # Run the simulator: `just chaos run --seed 7`, `just chaos hunt --seeds 1..1000`
 chaos *words:
@@ -89,7 +89,7 @@ bench-playground: build playground
     npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
     PLAIT={{ quote(target / "release/plait") }} node tests/console/play-bench.js
 
-# Check licences, banned crates and sources with cargo-deny (tests/it/tidy.rs checks the licences without it)
+# Check licences, banned crates and sources with cargo-deny (tests/tidy/main.rs checks the licences without it)
 deny:
     cargo deny check licenses bans sources
 

@@ -1,4 +1,4 @@
-// Drives the playground in Chromium and Firefox, from the static site and from `plait play`.
+// Drives the playground in Chromium, from `plait play`. With PLAIT_PLAY_SITE set, it also drives the static site, and Firefox.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -13,6 +13,9 @@ import { walkTour } from "./tour.js";
 
 const MARKUP = "<img src=x onerror=alert(1)>";
 const scratch = mkdtempSync(join(tmpdir(), "plait-play-"));
+const HAS_SITE = Boolean(process.env.PLAIT_PLAY_SITE);
+const HOSTS = HAS_SITE ? ["site", "native"] : ["native"];
+const testOfSite = HAS_SITE ? test : () => {};
 const hosts = {};
 const pages = [];
 let browser, page;
@@ -25,7 +28,7 @@ afterEach(async () => {
   assert.deepEqual(used.flatMap((one) => one.troubles), []);
 });
 
-async function visit(hash, host = "site", options = {}) {
+async function visit(hash, host = HOSTS[0], options = {}) {
   pages.push((page = await open(browser, hosts[host].address + hash, options)));
   return page;
 }
@@ -66,7 +69,8 @@ async function assertInView(step) {
   await page.setViewportSize(before);
 }
 
-for (const [host, colorScheme] of [["site", "light"], ["native", "dark"]]) {
+for (const host of HOSTS) {
+  const colorScheme = host === "site" ? "light" : "dark";
   test(`each claim of the tour holds at its step (${host})`, async () => {
     await visit("", host, { colorScheme });
     await walkTour(page, async (step) => {
@@ -82,7 +86,7 @@ for (const [host, colorScheme] of [["site", "light"], ["native", "dark"]]) {
   });
 }
 
-test("the tour runs in Firefox", async () => {
+testOfSite("the tour runs in Firefox", async () => {
   const firefox = await launchFirefox();
   try {
     const own = await open(firefox, hosts.site.address);
@@ -156,7 +160,7 @@ test("a link has its version and fingerprint, and warns if it plays differently"
   assert.equal(`plait ${place.version}\n`, spawnSync(program, ["--version"], { encoding: "utf8" }).stdout);
   assert.equal(place.fingerprint, await textOf("#fingerprint"));
 
-  for (const host of ["site", "native"]) {
+  for (const host of HOSTS) {
     await visit(link, host);
     await shows("#link", "plays as it did for its author");
     assert.ok(await page.isHidden("#differs"));
@@ -179,7 +183,7 @@ test("a command can be copied on a page that has no clipboard", async () => {
   await shows("#outcome", "copy it with the keyboard");
 });
 
-test("a link replays to the same state on both hosts, and a branch leaves the old run in the history", async () => {
+test("a link replays to the same state on each host, and a branch leaves the old run in the history", async () => {
   await visit(linkTo({ run: runOf({ seed: 5 }, [2, "load"]), at: 25e9 }));
   const state = async () => Promise.all(["#fingerprint", "#moment", "#node-n2", "#session-A .transcript"].map(textOf));
   await press("Run A");
@@ -199,7 +203,7 @@ test("a link replays to the same state on both hosts, and a branch leaves the ol
   await shows("#session-A .transcript", "UPDATE plait_seats SET owner = CONCAT('Ada ', NOW()) ✓");
   const [link, last] = [await copiedLink(), await state()];
   for (const tab of ["Stories", "Events", "Actions"]) await press(tab).then(() => assertReadable(page, `play-${tab.toLowerCase()}`));
-  for (const host of ["native", "site"]) {
+  for (const host of HOSTS.toReversed()) {
     await visit(link, host);
     assert.deepEqual(await state(), last, host);
   }
@@ -212,18 +216,20 @@ test("a link replays to the same state on both hosts, and a branch leaves the ol
   await shows("#actions", "kill n3");
 });
 
-test("the links of 33cc512 open on both hosts, and end as they did", async () => {
-  const links = JSON.parse(readFileSync(new URL("../fixtures/releases/33cc512-links.json", import.meta.url), "utf8"));
-  assert.equal(links.length, 6);
-  for (const host of ["native", "site"]) {
-    await visit(linkTo({ run: runOf({}), at: 0 }), host);
-    for (const { name, link, outcome } of links) assert.deepEqual((await outcomeOf(page, link)).outcome, outcome, `${name} (${host})`);
-  }
-  await visit(links.find(({ name }) => name.startsWith("sessions")).link);
-  await shows("#session-B .transcript", "café");
-});
+for (const release of ["33cc512", "9c9d5b9"]) {
+  test(`the links of ${release} open on each host, and end as they did`, async () => {
+    const links = JSON.parse(readFileSync(new URL(`../fixtures/releases/${release}-links.json`, import.meta.url), "utf8"));
+    assert.equal(links.length, 6);
+    for (const host of HOSTS.toReversed()) {
+      await visit(linkTo({ run: runOf({}), at: 0 }), host);
+      for (const { name, link, outcome } of links) assert.deepEqual((await outcomeOf(page, link)).outcome, outcome, `${name} (${host})`);
+    }
+    await visit(links.find(({ name }) => name.startsWith("sessions")).link);
+    await shows("#session-B .transcript", "café");
+  });
+}
 
-test("the same 20 runs give the same frames natively and in WebAssembly", async () => {
+testOfSite("the same 20 runs give the same frames natively and in WebAssembly", async () => {
   const still = linkTo({ run: runOf({}), at: 0 });
   const both = [await visit(still, "native"), await visit(still)];
   const faults = ["kill n1", "cut n1", "pause n2", "power-off site", "drop n1-n2", "slow-disk n1", "full-disk n3", "clock n2", "up --set galera_compat=on", "up --set cache.classic=on"];
@@ -355,6 +361,6 @@ test("plait play answers no page of another origin", async () => {
   assert.deepEqual([await ask({}), await ask({ origin: "http://127.0.0.1:1" })], [200, 403]);
 });
 
-test("the module has less than 6 MB when it is compressed", () => {
+testOfSite("the module has less than 6 MB when it is compressed", () => {
   assert.ok(gzipSync(readFileSync(join(SITE, "plait.wasm"))).length < 5.9e6);
 });

@@ -130,7 +130,6 @@ mod long {
     use super::*;
 
     #[test]
-    #[ignore = "long"]
     fn a_transaction_of_140_megabytes_commits_and_outlasts_a_power_cut() {
         if !need::program("mariadb") {
             return;
@@ -161,7 +160,6 @@ mod users_timing {
 
     /// Each of these statements has steps that are longer than an election's time-out, or had them.
     #[test]
-    #[ignore = "long"]
     fn no_statement_causes_an_election() {
         if !need::program("mariadb") {
             return;

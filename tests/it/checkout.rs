@@ -2,6 +2,7 @@
 //! real cargo, into which the real `plait` is copied.
 
 use plait_tests::cluster::{Cluster, binary, run};
+use std::collections::BTreeSet;
 use std::fs;
 use std::process::Command;
 use std::time::Duration;
@@ -71,4 +72,22 @@ fn a_cluster_is_built_without_the_tools_and_without_protoc() {
         assert!(all_has(name) && !cluster_has(name), "{name}");
     }
     assert!(cluster_has("raft-proto") && !all_has("protobuf-build") && !all_has("prost-build"));
+}
+
+/// A crate that gets other features in the tests is compiled again, and so is each crate above it.
+#[test]
+fn the_tests_reuse_each_crate_of_the_clusters_build() {
+    let crates = |selection: &str| -> BTreeSet<String> {
+        let mut tree = Command::new(env!("CARGO"));
+        tree.args(["tree", "--locked", "--offline", "--prefix", "none", "--format", "{p} {f}"]);
+        let listed =
+            run(tree.args(selection.split(' ')).current_dir(plait_tests::tree::root()), LIMIT).ok().out;
+        let libraries = listed.lines().filter(|line| !line.starts_with("plait "));
+        libraries.map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    };
+
+    let of_cluster = crates("-p plait -p plait-chaos -p plait-bench --no-default-features -e normal,build");
+    let of_tests = crates("--workspace --exclude plait-tier-b");
+    assert!(of_cluster.len() > 200);
+    assert_eq!(of_cluster.difference(&of_tests).collect::<Vec<_>>(), [""; 0]);
 }

@@ -1,10 +1,9 @@
 //! Tests the ways to get and to start the programs: the recipes of `just`, the archive and the package. Also tests
 //! what Plait says about other programs that are too old.
 
-use crate::tidy::links;
 use plait_tests::cluster::{Cluster, binary, run};
-use plait_tests::need;
 use plait_tests::tree::{root, sources};
+use plait_tests::{links, need};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
@@ -139,11 +138,17 @@ fn programs_that_are_too_old_are_refused_by_name() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
     let cluster = Cluster::new("archive");
     let mut dist = Command::new(root().join("client/programs/dist"));
     dist.arg(binary("plait").parent().expect("a directory")).arg(&cluster.home);
+    let bugs = run(Command::new(binary("plait-chaos")).args(["list", "--json"]), LIMIT).ok().json();
+    if crate::readings::list(&bugs["bugs"]).iter().all(|bug| bug["built"] == true) {
+        let refused = run(&mut dist, LIMIT);
+        assert!(refused.code == Some(7) && refused.err.contains("planted bugs"), "{refused}");
+        dist.env("PLAIT_DIST_IS_A_TEST", "1");
+    }
+
     let packed = run(dist.env("DPKG_DEB_COMPRESSOR_LEVEL", "0"), LIMIT).ok().out;
     let archive = packed.lines().next().expect("the archive");
     if need::program("dpkg-shlibdeps") {

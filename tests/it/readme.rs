@@ -194,7 +194,6 @@ fn the_path_of_a_sweep() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_path_of_a_comparison() {
     follow("readme-8", "README.md", "Compare with the real Galera");
 }
@@ -217,7 +216,6 @@ fn the_path_of_an_application() {
 }
 
 #[test]
-#[ignore = "long"]
 fn the_path_of_a_consistency_claim() {
     follow("readme-3", "docs/guides/simulator.md", "Test a consistency claim");
 }

@@ -92,7 +92,7 @@ pub fn start(test: &str, options: &[&str]) -> Option<Cluster> {
 
 /// It needs root, so it runs only in the step `gluster`.
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn gluster_keeps_the_files_through_a_kill_a_cut_and_a_lost_disk() {
     let cluster = Cluster::new("real-gluster");
     let ran = plait(&cluster, &["up", "--real", "files", "--port-base", &cluster.base.to_string()]);
@@ -159,7 +159,6 @@ mod long {
     use super::*;
 
     #[test]
-    #[ignore = "long"]
     fn the_shop_sells_on_galera_and_redis_through_a_kill_a_cut_and_a_rejoin() {
         let Some(cluster) = start("real-shop", &[]) else { return };
         assert!(value(&cluster, "n2", "SELECT @@wsrep_provider").to_string().contains("galera"));
@@ -184,7 +183,6 @@ mod long {
     }
 
     #[test]
-    #[ignore = "long"]
     fn the_data_of_real_servers_outlives_a_lost_disk_and_a_crash_of_all() {
         let own = std::env::temp_dir().join(format!("plait-real-{}.cnf", std::process::id()));
         std::fs::write(&own, "max_connections = 77\nbind_address = 0.0.0.0\n").expect("a temporary file");

@@ -23,7 +23,6 @@ fn a_seed_is_a_run() {
 /// The simulator finds a bug that only the whole history reveals. It then shrinks the failing run and renders
 /// a report.
 #[test]
-#[ignore = "long"]
 fn a_lost_update_is_found_made_small_and_drawn() {
     let with_seed = |n| ["--seed", n, "--workload", "list-append", "--bug", "SameOriginSkipped"];
     let run = |seed: &[&str]| chaos(&[&["run", "--json"], seed].concat());

@@ -44,10 +44,10 @@ fn random_turns_get_the_answers_that_were_recorded_on_mariadb() {
     cluster.down();
 }
 
-/// MariaDB's waiting threads race, so its answers vary, and this test belongs to the soak. With `PLAIT_GOLDEN=write` it
+/// MariaDB's waiting threads race, so its answers vary, and this test belongs to the nightly tier. With `PLAIT_GOLDEN=write` it
 /// records the answers.
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn random_turns_race_mariadb() {
     let cluster = Cluster::up("racing-turns");
     let Some(maria) = Maria::start(&cluster) else { return };

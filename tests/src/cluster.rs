@@ -10,11 +10,11 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, Command, Stdio};
 use std::sync::Mutex;
+use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-/// Longest time for any command except `load`.
-const VERB_MAX: Duration = Duration::from_secs(90);
-const SCRIPT_MAX: Duration = Duration::from_secs(600);
+/// A command or script that runs for this long hangs. Its own deadlines are shorter, and give the better message.
+const COMMAND_MAX: Duration = Duration::from_secs(660);
 
 /// Factor for the ticks and leases of a cluster that shares the machine.
 const GENEROUS_SCALE: &str = "4";
@@ -117,12 +117,19 @@ fn finish(mut child: Child, limit: Duration) -> Ran {
     };
     let out = drain(child.stdout.take().map(|pipe| Box::new(pipe) as Box<dyn Read + Send>));
     let err = drain(child.stderr.take().map(|pipe| Box::new(pipe) as Box<dyn Read + Send>));
-    let status = wait::until("a command ends", limit + VERB_MAX, || {
-        if began.elapsed() > limit {
-            let _ = child.kill();
+
+    let process = Process::of(child.id());
+    let (ended, awaited) = mpsc::channel::<()>();
+    std::thread::spawn(move || {
+        if awaited.recv_timeout(limit) == Err(RecvTimeoutError::Timeout)
+            && let Some(process) = process
+        {
+            process.signal(libc::SIGKILL);
         }
-        child.try_wait().expect("our own child").ok_or_else(|| "it runs".to_owned())
     });
+    let status = child.wait().expect("our own child");
+    drop(ended);
+
     let (out, err) = (out.join().expect("drained"), err.join().expect("drained"));
     Ran { code: status.code(), out, err, took: began.elapsed() }
 }
@@ -255,7 +262,7 @@ impl Cluster {
     }
 
     pub fn plait(&self, words: &[&str]) -> Ran {
-        run(&mut self.command(words), VERB_MAX)
+        run(&mut self.command(words), COMMAND_MAX)
     }
 
     /// Runs lines of bash in the cluster's home, in which `plait` means this cluster.
@@ -269,7 +276,7 @@ impl Cluster {
         bash.env("PLAIT_HOME", &self.home)
             .env("PLAIT_NAME", "t")
             .env("PLAIT_PORT_BASE", self.base.to_string());
-        run(bash.envs(self.keys.iter().map(|(name, value)| (name, value))), SCRIPT_MAX)
+        run(bash.envs(self.keys.iter().map(|(name, value)| (name, value))), COMMAND_MAX)
     }
 
     /// Runs a `plait` command in the background. [`Running::end`] waits for it.
@@ -380,7 +387,7 @@ impl Drop for Cluster {
     fn drop(&mut self) {
         let down: &[&str] = if std::thread::panicking() { &["down"] } else { &["down", "--wipe"] };
         if let Ok(child) = self.command(down).stdout(Stdio::null()).stderr(Stdio::null()).spawn() {
-            let _tried = finish(child, VERB_MAX);
+            let _tried = finish(child, COMMAND_MAX);
         }
         let seen = self.seen.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
         seen.iter().for_each(|process| process.signal(libc::SIGKILL));

@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod http;
+pub mod links;
 pub mod load;
 pub mod need;
 pub mod ports;

@@ -59,8 +59,17 @@ fn check(contents: &Path, confirmed: &BTreeSet<u32>) {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn each_of_twenty_backups_is_one_instant_while_nodes_die() {
+    each_is_one_instant(20);
+}
+
+#[test]
+fn each_of_four_backups_is_one_instant_while_nodes_die() {
+    each_is_one_instant(4);
+}
+
+fn each_is_one_instant(backups: usize) {
     let Some(home) = Home::up() else { return };
     home.rows("default", "CREATE TABLE items (id INT PRIMARY KEY)");
     let (confirmed, is_over) = (Mutex::default(), AtomicBool::new(false));
@@ -75,11 +84,11 @@ fn each_of_twenty_backups_is_one_instant_while_nodes_die() {
             let killer = scope.spawn(move || ["kill", "start"].map(|deed| home.plait(&[deed, node]).code));
             (home.plait(&["backup", "create", "--json"]), before, killer.join().ok())
         };
-        let taken: Vec<_> = (0..20).map(take).collect();
+        let taken: Vec<_> = (0..backups).map(take).collect();
         is_over.store(true, Relaxed);
         taken
     });
-    assert!(taken[19].1.len() > taken[9].1.len(), "the writers have gone on");
+    assert!(taken[backups - 1].1.len() > taken[backups / 2 - 1].1.len(), "the writers have gone on");
     for (created, before, killed) in taken {
         assert_eq!(killed, Some([Some(0); 2]));
         check(&home.contents(created.ok().json()["id"].as_str().expect("an id")), &before);
@@ -117,7 +126,6 @@ fn freeze_at(home: &Home, words: &[&str], word: &str) -> (Server, Process) {
 }
 
 #[test]
-#[ignore = "long"]
 fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() {
     let Some(home) = Home::up() else { return };
     let id = home.create();
@@ -170,7 +178,6 @@ fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() 
 }
 
 #[test]
-#[ignore = "long"]
 fn backups_go_to_s3_and_survive_the_loss_of_its_server() {
     let Some(home) = has("rclone").then(Home::up).flatten() else { return };
     let address = format!("127.0.0.1:{}", home.base + 99);

@@ -16,7 +16,6 @@ fn is_possible(said: &str) -> bool {
 }
 
 #[test]
-#[ignore = "long"]
 fn engines_options_and_each_character_go_to_galera_and_back() {
     if !need::on_path("restic") {
         return;
@@ -105,19 +104,19 @@ fn keys_go_to_plait_and_back(version: &str) {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn redis_7_2_is_backed_up_and_moved() {
     keys_go_to_plait_and_back("redis-7.2");
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn redis_8_is_backed_up_and_moved() {
     keys_go_to_plait_and_back("redis-8");
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn valkey_9_is_backed_up_and_moved() {
     keys_go_to_plait_and_back("valkey-9");
 }

@@ -28,7 +28,7 @@ const LIST: &str = r#"
 
 /// It needs root, so it runs only in the step `gluster`.
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn gluster_takes_the_files_of_a_backup_and_gives_them_back() {
     let Some(three) = Home::up().map(Three) else { return };
     let home = &three.0;
@@ -119,7 +119,6 @@ mod long {
     }
 
     #[test]
-    #[ignore = "long"]
     fn data_goes_to_the_real_services_and_back() {
         if !["restic", "mariadb"].into_iter().all(has) {
             return;

@@ -20,7 +20,6 @@ fn processes(cluster: &Cluster, word: &str) -> Vec<Process> {
 }
 
 #[test]
-#[ignore = "long"]
 fn each_step_of_a_drill_and_of_a_rotation_fails_and_is_killed() {
     let cluster = Cluster::up("steps");
     for deed in ["cut", "stop"] {
@@ -47,7 +46,6 @@ fn each_step_of_a_drill_and_of_a_rotation_fails_and_is_killed() {
 }
 
 #[test]
-#[ignore = "long"]
 fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
     if !need::on_path("restic") {
         return;

@@ -134,7 +134,7 @@ fn start(site: &Site) -> Option<Value> {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "nightly"]
 fn no_request_fails_in_ten_rotations() {
     let site = Site::new();
     if start(&site).is_some() {

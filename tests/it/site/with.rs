@@ -12,7 +12,7 @@ fn until(what: &str, wanted: &str, look: impl Fn() -> String) {
 }
 
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn dns() {
     let site = Site::new();
     let Some(_) = site.up("dns", &["--with", "dns"]) else { return };
@@ -35,7 +35,7 @@ fn dns() {
 }
 
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn search() {
     let site = Site::new();
     let Some(_) = site.up("search", &["--with", "search"]) else { return };
@@ -61,7 +61,7 @@ fn search() {
 }
 
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn queue() {
     let site = Site::new();
     let Some(_) = site.up("queue", &["--with", "queue"]) else { return };
@@ -75,7 +75,7 @@ fn queue() {
 }
 
 #[test]
-#[ignore = "optional service"]
+#[ignore = "nightly"]
 fn monitoring() {
     let site = Site::new();
     let collector = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");

@@ -1,7 +1,7 @@
 //! Each step of a deploy and of a sync fails, and is killed.
 
 use super::{Project, fetch, numbers, stage};
-use crate::operations::each_step;
+use crate::operations::{Broken, KILL, each_step};
 use serde_json::json;
 use std::cell::Cell;
 
@@ -11,7 +11,6 @@ fn serves(project: &Project, environment: &str) -> u32 {
 }
 
 #[test]
-#[ignore = "long"]
 fn each_step_of_a_deploy_fails_and_is_killed() {
     let project = Project::new();
     project.commit(1);
@@ -52,21 +51,37 @@ fn each_step_of_a_deploy_fails_and_is_killed() {
     assert!(project.view("integration")["unfinished"].is_null());
 }
 
-#[test]
-#[ignore = "long"]
-fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
+/// Production serves release 1 and has the table `live`. Staging serves release 2.
+fn ready_for_a_sync() -> Option<Project> {
     let project = Project::new();
     project.edit(super::APP, "    post_deploy: sh phase.sh post\n", "");
     stage(&project, 1);
     project.git(&["branch", "-f", "production", "staging"]);
     if !project.up("production staging") {
-        return;
+        return None;
     }
     stage(&project, 2);
     project.plait("deploy staging").ok();
     // Staging's branch is ahead of its release.
     stage(&project, 3);
     project.sql("production", "CREATE TABLE live (id INT PRIMARY KEY)").ok();
+    Some(project)
+}
+
+#[test]
+fn staging_keeps_its_code_and_data_if_a_sync_is_killed_in_its_deploy() {
+    let Some(project) = ready_for_a_sync() else { return };
+    let sync = Broken::at(&project.site.home, project.command("environment sync"), 11, KILL);
+    assert_eq!(sync.expect("it has this step").end(), "deploy");
+
+    assert_eq!(["staging", "production"].map(|name| serves(&project, name)), [2, 1]);
+    assert!(project.sql("staging", "SELECT * FROM live").err.contains("1146"));
+}
+
+#[test]
+#[ignore = "nightly"]
+fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
+    let Some(project) = ready_for_a_sync() else { return };
     let steps = each_step(
         &project.site.home,
         || project.command("environment sync"),
@@ -92,7 +107,6 @@ fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
 }
 
 #[test]
-#[ignore = "long"]
 fn a_project_behaves_as_the_guides_of_the_cloud_say() {
     super::settings::a_project_behaves_as_the_guides_of_the_cloud_say();
 }

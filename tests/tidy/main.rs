@@ -2,7 +2,7 @@
 //!
 //! Each test is named after its rule. If it fails, it lists every line that breaks the rule.
 
-pub mod links;
+mod links;
 
 use plait_tests::tree::{Source, root, sources};
 use std::collections::BTreeSet;
@@ -360,7 +360,7 @@ fn pure_rooms_are_pure() {
 #[test]
 fn raft_stays_inside_consensus() {
     let may =
-        |path: &str| ["node/consensus/", "proto/gen/", "tests/it/tidy"].iter().any(|p| path.starts_with(p));
+        |path: &str| ["node/consensus/", "proto/gen/", "tests/tidy"].iter().any(|p| path.starts_with(p));
     let outside = |s: &&Source| s.is_rust() && !s.is_generated() && !may(&s.path);
     let mut found = Vec::new();
     for source in sources().iter().filter(outside) {
@@ -426,15 +426,15 @@ fn functions_are_short_enough_to_read() {
     none("a function has at most 120 lines, or a comment that it `is long because` …", found);
 }
 
-/// The two reasons for which `cargo test` may leave a test out. `tests/run` has steps that run such tests.
-const RUN_BY_A_STEP: [&str; 2] = ["#[ignore = \"long\"]", "#[ignore = \"optional service\"]"];
+/// The only reason for which `cargo test` may leave a test out. `tests/run nightly` or a soak runs such tests.
+const NIGHTLY: &str = "#[ignore = \"nightly\"]";
 
 #[test]
 fn nothing_is_left_unfinished() {
     let words = ["todo!(", "unimplemented!(", "FIXME", "XXX", "dbg!(", "#[ignore"];
     let mut found = Vec::new();
-    for source in sources().iter().filter(|s| s.path != "tests/it/tidy.rs" && !s.is_generated()) {
-        for (number, line) in source.lines().filter(|(_, line)| !RUN_BY_A_STEP.contains(&line.trim())) {
+    for source in sources().iter().filter(|s| s.path != "tests/tidy/main.rs" && !s.is_generated()) {
+        for (number, line) in source.lines().filter(|(_, line)| line.trim() != NIGHTLY) {
             let hits = words.iter().filter(|word| line.contains(*word));
             found.extend(hits.map(|word| format!("{}:{number}: {word}", source.path)));
         }
@@ -449,7 +449,7 @@ fn no_file_names_a_machine() {
     let hosts = [".internal/", "192.168.", "//10.", "crates-mirror"].map(str::to_owned);
     let words: Vec<String> = folders.into_iter().chain(hosts).collect();
     let mut found = Vec::new();
-    for source in sources().iter().filter(|s| s.path != "tests/it/tidy.rs") {
+    for source in sources().iter().filter(|s| s.path != "tests/tidy/main.rs") {
         for (number, line) in source.lines() {
             let hits = words.iter().filter(|word| line.contains(word.as_str()));
             found.extend(hits.map(|word| format!("{}:{number}: {word}", source.path)));
@@ -465,7 +465,7 @@ fn tests_wait_for_conditions() {
     const HOLD_A_FAULT: [&str; 2] = ["tests/it/durability.rs", "tests/it/contents.rs"];
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.is_rust() && s.is_test()) {
-        if matches!(source.path.as_str(), "tests/src/wait.rs" | "tests/it/tidy.rs") {
+        if matches!(source.path.as_str(), "tests/src/wait.rs" | "tests/tidy/main.rs") {
             continue;
         }
         for (number, line) in source.lines() {
@@ -505,7 +505,7 @@ fn crates_share_the_workspace_rules() {
 #[test]
 fn unsafe_code_gives_its_reason() {
     let mut found = Vec::new();
-    for source in sources().iter().filter(|s| s.is_rust() && s.path != "tests/it/tidy.rs") {
+    for source in sources().iter().filter(|s| s.is_rust() && s.path != "tests/tidy/main.rs") {
         let lines: Vec<&str> = source.text.lines().collect();
         for (i, line) in lines.iter().enumerate() {
             let code = line.split("//").next().unwrap_or_default();
