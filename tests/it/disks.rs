@@ -91,7 +91,7 @@ fn a_full_disk_ends_its_node_alone_and_nothing_is_lost() {
 #[test]
 fn a_read_only_disk_is_refused_at_the_start_and_left_as_it_is() {
     let cluster = Cluster::up("read-only");
-    cluster.plait(&["load", "counter", "--for", "1s", "--clients", "2", "--json"]).ok();
+    Load::begin(&cluster, "counter").valid();
     cluster.plait(&["stop", "n3"]).ok();
     let Some(disk) = onto_small_disk(&cluster, "n3", 64) else { return };
     disk.again("ro");

@@ -119,7 +119,7 @@ fn a_node_of_another_cluster_is_refused() {
 #[test]
 fn a_damaged_log_is_replaced_from_the_others() {
     let cluster = Cluster::up("damage");
-    cluster.plait(&["load", "counter", "--for", "3s", "--clients", "4", "--json"]).ok();
+    Load::begin(&cluster, "counter").valid();
     cluster.plait(&["stop", "n2"]).ok();
     let log = cluster.dir().join("n2");
     let segment = find(&log, "wal-00000001").expect("the first segment of the log");

@@ -1,6 +1,7 @@
 //! What all trials have in common: their verdict's fields, their directory, and their end at a signal.
 
 use plait_tests::cluster::{Cluster, Process, binary, run};
+use plait_tests::load::Load;
 use plait_tests::wait;
 use serde_json::Value;
 use std::path::Path;
@@ -14,14 +15,17 @@ fn every_trial_leaves_the_same_files_and_counts_each_request_once() {
     let cluster = Cluster::up("trials");
     let all = [
         ("drill cut", Some("set")),
-        ("load counter --for 1s", Some("counter")),
-        ("load shop --for 1s", None),
+        ("load counter", Some("counter")),
+        ("load shop", None),
         ("probe reads --rounds 5", None),
         ("probe cashiers --tries 5", Some("counter")),
         ("probe cache --for 300ms", None),
     ];
     for (command, judge) in all {
-        let ran = cluster.plait(&command.split(' ').chain(["--json"]).collect::<Vec<_>>()).ok();
+        let ran = match command.strip_prefix("load ") {
+            Some(workload) => Load::begin(&cluster, workload).end().ok(),
+            None => cluster.plait(&command.split(' ').chain(["--json"]).collect::<Vec<_>>()).ok(),
+        };
         let (mut printed, latest) = (ran.json(), cluster.dir().join("runs/latest"));
         let dir = Path::new(printed["run"].as_str().expect("a directory")).to_owned();
         assert_eq!(latest.canonicalize().expect("a link"), dir.canonicalize().expect("a directory"));

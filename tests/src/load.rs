@@ -26,7 +26,11 @@ struct Progress {
 impl Load {
     /// Starts a workload, and returns when it has confirmed writes.
     pub fn begin(cluster: &Cluster, workload: &str) -> Load {
-        let words = ["load", workload, "--for", "1h", "--clients", "6", "--json", "--progress", "json"];
+        let mut words = vec!["load", workload, "--for", "1h", "--json", "--progress", "json"];
+        if workload != "shop" {
+            words.extend(["--clients", "6"]);
+        }
+
         let mut running = cluster.begin(&words);
         let lines = BufReader::new(running.take_errors()).lines().map_while(Result::ok);
 

@@ -10,6 +10,7 @@ pub struct Story {
     pub commands: &'static str,
 }
 
+/// The full cache gives `status` a finding, which the faults give it only by chance.
 pub const CLUSTER: Story = Story {
     name: "cluster",
     label: "",
@@ -17,7 +18,9 @@ pub const CLUSTER: Story = Story {
         logs, version, wait, sql -e SELECT/**/1, debug log n1, cache SET a 1, files mkdir var/d, files ls var, \
         files stat var/d, files df, files heal, files scrub, load bank --for 1s, load counter --for 1s, \
         bench txn --for 1s --clients 2, cut n1>n2, slow n1-n2 --delay 1ms, drop n1>n2 --loss 1%, \
-        throttle n1-n2 --rate 1mbit, clock n1 +1h, status, heal, pause n3, resume n3, wait, stop n3, start n3, kill n3, \
+        throttle n1-n2 --rate 1mbit, clock n1 +1h, status, heal, wait, \
+        cache CONFIG SET maxmemory-policy noeviction maxmemory 1, status, cache CONFIG SET maxmemory 1gb, \
+        pause n3, resume n3, wait, stop n3, start n3, kill n3, \
         start n3, drill kill, explain, jobs, rotate, lab ls, power-off n3, chaos list, chaos run --seed 1, down",
 };
 
