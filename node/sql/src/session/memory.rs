@@ -65,7 +65,7 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether the statement was refused for its transaction's memory, and much memory is about to be freed.
+    /// Returns whether the statement was refused for the rows that it writes or holds, and much memory is about to be freed.
     pub(super) fn may_wait_for_memory(
         &self,
         working: &Working,
@@ -73,7 +73,7 @@ impl Session {
         store: &Store,
         now: Mono,
     ) -> bool {
-        matches!(error, Error::Sql { code: 1105, .. })
+        matches!(error, Error::Sql { code: 1105 | 1038, .. })
             && !working.is_told
             && self.expects_memory(working, now)
             && store.old_bytes() >= self.vars.held.budget().part(AWAITED_PARTS)

@@ -158,6 +158,11 @@ impl Session {
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
                 Flow::Return(Progress::Wait(until))
             }
+            Turn::Done(Err(error @ Error::Sql { code: 1038, .. }))
+                if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) =>
+            {
+                self.wait_for_memory(job, working, store, ctx.now.mono)
+            }
             Turn::Done(Err(error)) => match job.lease_due(&error, ctx) {
                 Some(due) if !working.is_told => self.await_lease(job, working, due),
                 _ => self.failed_or_starved(job, working, error, store, local, ctx),

@@ -208,12 +208,14 @@ fn write_without_memory(begin: &str, write: &str, end: &str) -> (u16, i64) {
     let gauge = || plait_base::budget::Reading { allocated: USED.get(), footprint: 0 };
     let budget = plait_base::Budget::new(32 << 20, 0, gauge);
     cluster.nodes[0].local = Local::new(slot(1)).with_budget(budget.clone());
+    let mut session = cluster.session(1);
     done(&mut cluster, &mut session, begin);
 
     USED.set(64 << 20);
     budget.set_freeing(true);
     session.start(Request::Sql { text: write.into(), multi: false }).unwrap();
-    assert!(matches!(cluster.nodes[0].run(&mut session), Progress::Wait(_)), "{write}");
+    let progress = cluster.nodes[0].run(&mut session);
+    assert!(matches!(progress, Progress::Wait(_)), "{write}: {progress:?}");
     assert_eq!(session.waiting_state(), "Waiting for memory");
 
     let mut now = plait_base::Now::default();
