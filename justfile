@@ -49,7 +49,7 @@ soak minutes="60":
 # Format the code, and run clippy as CI does
 lint:
     cargo fmt --all
-    cargo clippy --profile test --workspace --features plait/zoo --target-dir {{ quote(target / "lint") }} --all-targets -- -D warnings
+    ./tests/run clippy
 
 # Run the simulator: `just chaos run --seed 7`, `just chaos hunt --seeds 1..1000`
 chaos *words:

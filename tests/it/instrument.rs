@@ -265,6 +265,7 @@ fn check(cluster: &Cluster, kind: &Kind) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_readings_of_plaits_services_are_what_a_client_sees() {
     check(&Cluster::up("instrument"), &OWN);
 }
@@ -277,7 +278,12 @@ fn the_readings_of_the_real_services_are_what_a_client_sees() {
     }
 }
 
-/// The short form of the test above: each bad state, without further faults.
+/// The short forms of the two tests above have each bad state, without further faults.
+#[test]
+fn each_bad_state_is_what_a_client_sees() {
+    check(&Cluster::up("states"), &Kind { faults: &[], ..OWN });
+}
+
 pub fn each_real_state_is_what_a_client_sees(cluster: &Cluster) {
     check(cluster, &Kind { faults: &[], ..REAL });
 }

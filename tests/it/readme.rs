@@ -194,6 +194,7 @@ fn the_path_of_a_sweep() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_path_of_a_comparison() {
     follow("readme-8", "README.md", "Compare with the real Galera");
 }

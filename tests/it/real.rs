@@ -183,6 +183,7 @@ mod long {
     }
 
     #[test]
+    #[ignore = "nightly"]
     fn the_data_of_real_servers_outlives_a_lost_disk_and_a_crash_of_all() {
         let own = std::env::temp_dir().join(format!("plait-real-{}.cnf", std::process::id()));
         std::fs::write(&own, "max_connections = 77\nbind_address = 0.0.0.0\n").expect("a temporary file");

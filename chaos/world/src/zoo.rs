@@ -1,7 +1,7 @@
 //! The zoo: lists all planted bugs by name, and switches them on and off.
 //!
 //! A simulator that misses these bugs would miss real bugs too. Bugs in the nodes exist only in a build with
-//! the feature `zoo` (and debug assertions). Other bugs are in the simulated environment, where they break a
+//! the feature `zoo`. Other bugs are in the simulated environment, where they break a
 //! guarantee that nodes rely on.
 
 use plait_consensus::zoo as order;

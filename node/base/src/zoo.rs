@@ -1,16 +1,13 @@
 //! Planted bugs: defects that are switched on at run time, to prove that tests and checkers find them.
 //!
 //! Each bug is written inline in the affected code: `if zoo::on(Bug::SomeName) { … }`. Without the feature
-//! `zoo` of the crate, `on` is the constant `false`. With the feature, a build without debug assertions
-//! fails, so no release can contain a planted bug.
+//! `zoo` of the crate, `on` is the constant `false`. `client/programs/dist` refuses programs that have the feature,
+//! so no package contains a node with a planted bug.
 
 /// Defines a crate's planted bugs, and the functions that switch them on and off.
 #[macro_export]
 macro_rules! planted_bugs {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {
-        #[cfg(all(feature = "zoo", not(debug_assertions)))]
-        compile_error!("planted bugs lose data on purpose: a build with them needs debug assertions, as no release has");
-
         /// A planted bug.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[repr(u32)]

@@ -4,9 +4,6 @@
 //! It is a library so that a test can run three nodes over a simulated network. The binary `plait-node` runs
 //! one node over the real network.
 
-#[cfg(all(feature = "zoo", not(debug_assertions)))]
-compile_error!("planted bugs (feature zoo) are refused in a build without debug assertions");
-
 pub mod alloc;
 pub mod aside;
 mod capacity;

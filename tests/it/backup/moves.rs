@@ -16,6 +16,7 @@ fn is_possible(said: &str) -> bool {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn engines_options_and_each_character_go_to_galera_and_back() {
     if !need::on_path("restic") {
         return;

@@ -5,6 +5,9 @@ import sys
 
 import pymysql
 
+# PyMySQL verifies no certificate here, but would load all of the system's for each connection.
+os.environ["SSL_CERT_FILE"] = os.devnull
+
 ORDER = os.environ["PLAIT_ORDER"]
 NODE = os.environ["PLAIT_SQL_NODES"].split(",")[0]
 STORE = f"INSERT INTO orders (name) VALUES ('{ORDER}')"

@@ -14,19 +14,7 @@ use super::*;
 use crate::workload;
 use plait_base::Draws;
 
-/// Names of the profiles. In `rebuild`, applying some entries takes longer than several lease periods. Half
-/// of the `rebuild` seeds also have faults. In `failover`, the cache and the files are busy, and nodes lose their
-/// roles without dying. In `contents`, the files are busy, and their packs and transfers fail. In `distant`, a
-/// grant of a lease takes longer than the time between two requests; half of its seeds have faults. In `queues`,
-/// clients compete for rows, tables and ids; two thirds of its seeds have faults. `names` is alike, with
-/// texts that differ only in case.
-/// In `gaps`, writes meet new rows and locked gaps; half of its seeds have faults. In `pieces`, each row travels alone.
-/// In `triggers`, each write fires a trigger. In `purges`, rows are deleted and tombstones purged; in `objects`, tables
-/// swap their names and databases are created; in `memory`, the store is full. These have faults as `queues` has. In `backups`, backups are taken while
-/// nodes die, freeze and are cut off. In `handovers`, the cache's clients follow a primary that hands over.
-/// In `recoveries`, disks are wiped in a row, majorities are lost, and transfers are slow.
-/// In `upgrades`, nodes die and come back with a newer build. In `single`, the cluster has one node.
-/// In `checkpoints`, those are frequent, and fail or rot. In `probes`, clients probe a log that is mostly idle.
+/// Names of the profiles. docs/guides/simulator.md#profiles says what happens in each.
 pub const PROFILES: [&str; 23] = [
     "swarm-std",
     "calm",

@@ -572,7 +572,7 @@ impl Connection {
 }
 
 fn err(out: &mut Vec<u8>, code: u16, state: &str, message: &str) {
-    debug_assert_eq!(state.len(), 5, "a SQLSTATE has five characters");
+    assert_eq!(state.len(), 5, "a SQLSTATE has five characters");
     out.push(0xff);
     out.extend_from_slice(&code.to_le_bytes());
     out.push(b'#');

@@ -34,7 +34,7 @@ impl World {
         self.clerk.session = None;
         if let Some(op) = self.clerk.op.take() {
             let found = self.judge.ledger.end(op, Outcome::Unknown, self.now_ns);
-            debug_assert!(found.is_ok(), "an unknown outcome contradicts nothing");
+            assert!(found.is_ok(), "an unknown outcome contradicts nothing");
         }
         self.after(50 * MS, Happening::Clerk);
     }
