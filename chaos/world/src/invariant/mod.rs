@@ -76,6 +76,8 @@ pub struct Judge {
     pub has_faults: bool,
     /// True if the invariant `log` applies.
     pub bounds_log: bool,
+    /// True if the invariant `busy` bounds each wait. No client may then ask the cache to sleep.
+    pub bounds_waits: bool,
     /// True if the plan has packet loss or a cut link, which may delay any read.
     pub loses_messages: bool,
     pub violations: Vec<Violation>,

@@ -129,7 +129,7 @@ impl Workload for Cache {
         Vec::new()
     }
 
-    fn next(&mut self, _at: At, _judge: &Judge, draws: &mut Draws) -> Task<Op> {
+    fn next(&mut self, _at: At, judge: &Judge, draws: &mut Draws) -> Task<Op> {
         let key = draws.below(self.lists.len() as u64) as usize;
         let door = *draws.pick(&[Door::Primary, Door::Replica]);
         let kind = match draws.chance(self.plan.read_per_mille) {
@@ -138,7 +138,9 @@ impl Workload for Cache {
                 None => Kind::Read(door),
             },
             false if draws.chance(20) => Kind::FailingScript,
-            false if draws.chance(10) => Kind::Long { door, seconds: draws.pick::<&str>(&LONG_SECONDS) },
+            false if draws.chance(10) && !judge.bounds_waits => {
+                Kind::Long { door, seconds: draws.pick::<&str>(&LONG_SECONDS) }
+            }
             false => *draws.pick(&[
                 Kind::Append,
                 Kind::Append,

@@ -15,7 +15,7 @@ impl World {
             // rooms do not wait.
             let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
             if (!running.writes || running.form == Form::Request)
-                && self.plan.faults.is_empty()
+                && self.judge.bounds_waits
                 && let Err(why) = busy::read(waited_ns)
             {
                 let (op, slot) = (running.at.op, running.at.slot);
