@@ -309,14 +309,15 @@ test("a shrunk plan opens, and ends with its violation", async () => {
   await shows("#finding", JSON.parse(chaos("replay", "--json", small)).violations[0].what);
 });
 
-test("text in SQL, keys, files and links stays text, and scripts are refused by name", async () => {
+test("text in SQL, keys, files and links stays text, and only the module refuses scripts", async () => {
   await visit(linkTo({ run: runOf({}, [1.2, MARKUP]), at: 2e9 }));
   await shows("#actions", MARKUP);
   await press("Play");
   await page.getByLabel("Statements of session A").fill(`SELECT '${MARKUP}' AS \`<b>\``);
   await press("Run A");
   await shows("#session-A td", MARKUP);
-  for (const [line, answer] of [[`SET "${MARKUP}" 1`, "OK"], ["KEYS *", `["${MARKUP}"]`], ["EVAL 'return 1' 0", "EVAL, SCRIPT LOAD and FUNCTION LOAD need Lua"]]) {
+  const answerToScript = HAS_SITE ? "EVAL, SCRIPT LOAD and FUNCTION LOAD need Lua" : /^1$/;
+  for (const [line, answer] of [[`SET "${MARKUP}" 1`, "OK"], ["KEYS *", `["${MARKUP}"]`], ["EVAL 'return 1' 0", answerToScript]]) {
     await page.getByLabel("Command for the cache").fill(line);
     await press("Send");
     await shows("#cache .answer:last-child .said", answer);
