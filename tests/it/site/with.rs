@@ -56,7 +56,7 @@ fn search() {
     }
     site.drill(&["n3"]);
     let cut = site.plait(&["cut", "n1|n2,n3"]).ok();
-    assert!(cut.err.contains("search servers are not cut off"), "{cut}");
+    assert!(cut.err.contains("does not separate the site's search servers"), "{cut}");
     site.down();
 }
 
