@@ -115,7 +115,7 @@ impl Bug {
                 | O::FloorIsApplied
                 | O::FloorIsStable => &["lease"],
                 O::GrantsToLaggards => &["stall"],
-                O::LeaseByCommit => &["busy"],
+                O::LeaseByCommit | O::UnfinishedEntryExpires => &["busy"],
                 O::OnlyNewestRequest => &["busy", "renewal"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
                 // a committed entry is missing.
@@ -212,7 +212,7 @@ impl Bug {
             }
             Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
             Bug::Order(order::Bug::LagNotTold | order::Bug::LagNotRelayed) => "floods",
-            Bug::Order(order::Bug::LeaseByCommit) => "rebuild",
+            Bug::Order(order::Bug::LeaseByCommit | order::Bug::UnfinishedEntryExpires) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(
                 order::Bug::LearnerServes

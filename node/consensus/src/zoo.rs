@@ -104,4 +104,6 @@ plait_base::planted_bugs! {
     LagNotTold,
     /// The leader does not tell one follower that the checkpoints of the other one lag.
     LagNotRelayed,
+    /// A reply times out while its node is still applying the entry that it waits for.
+    UnfinishedEntryExpires,
 }

@@ -10,6 +10,7 @@ use crate::event::Event;
 use crate::locks::{OWN_SESSION, OWN_TICKET};
 use crate::node::Replica;
 use plait_base::{Mono, Now, ProposalId, Room, Seqno};
+use plait_consensus::zoo::{self, Bug};
 use std::collections::BTreeMap;
 
 /// A reply that waits for a log position to become stable.
@@ -113,12 +114,14 @@ impl Replica {
         }
     }
 
-    /// True if this node has applied the entry that contains `seqno`, but the leader has not finished applying
-    /// it.
+    /// True if this node has applied `seqno`, but the leader has not finished the entry that contains it. An entry
+    /// that this node is still applying counts too: a slow statement may follow `seqno` in it.
     fn is_ahead_of_leader(&mut self, room: Room, seqno: Seqno) -> bool {
-        let leader = self.consensus.leader_applied(room);
-        let index = self.rooms.queue(room).history().index_of(seqno);
-        index.zip(leader).is_some_and(|(index, applied)| applied < index)
+        let Some(applied) = self.consensus.leader_applied(room) else { return false };
+        match self.rooms.queue(room).history().index_of(seqno) {
+            Some(index) => applied < index,
+            None => !zoo::on(Bug::UnfinishedEntryExpires),
+        }
     }
 
     pub(crate) fn give_up(&mut self, mut held: Held, cut_off: bool) {
