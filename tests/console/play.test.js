@@ -287,7 +287,8 @@ test("an instructor's lab opens from its files, as Windows saves them", async ()
 test("a challenge is won with faults, and its plan breaks the same promise in the simulator", async () => {
   await visit("#challenge=AckBeforeSync");
   await press("Write on n1");
-  await shows("#log-n1", "commit index 7");
+  // The time runs on, so the index is 7 only for a moment.
+  await shows("#log-n1", /commit index ([7-9]|\d\d)/);
   await assertReadable(page, "play-challenge");
   assert.ok(await page.isHidden("#finding"));
   for (const name of ["Slow disk n2", "Slow disk n3", "Write on n1"]) await press(name);
