@@ -74,6 +74,13 @@ pub static SQL_FRONT: Door = Door {
     kind: Kind::PassedOn { to: &SQL, ready: "/readyz", refusal: mysql_not_primary },
 };
 
+/// The offset of the SQL front door's second port, which is for clients that only read. A sweep can make it lag.
+pub const SQL_READER_OFFSET: u16 = 4;
+
+/// The file with the address that Sentinels name in place of the primary's. It lies beside the nodes' admin sockets,
+/// and exists during a sweep.
+pub const ANNOUNCED_PRIMARY_FILE: &str = "announced-primary";
+
 /// All doors, in the order in which they are shown.
 pub static DOORS: [&Door; 8] = [&SQL_FRONT, &SQL, &CACHE_FRONT, &CACHE, &REPLICA, &SENTINEL, &GRPC, &HTTP];
 

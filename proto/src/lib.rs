@@ -12,6 +12,7 @@ pub mod login;
 pub mod meter;
 pub mod relay;
 pub mod status;
+pub mod tls;
 pub mod tunnel;
 
 // Our lints do not apply to generated code.

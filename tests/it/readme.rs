@@ -144,6 +144,8 @@ fn follow(test: &str, page: &str, heading: &str) {
     // A lab takes the block after the cluster's.
     let (ports, mut cluster) = (Ports::take(2), Cluster::new(test));
     cluster.base = ports.base;
+    std::os::unix::fs::symlink(root().join("tests"), cluster.home.join("tests"))
+        .expect("the examples can be linked");
     let mut shell = Shell::new(&cluster);
     let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
     let section = section(&readme, heading);

@@ -4,9 +4,13 @@ mod aim;
 mod drivers;
 #[path = "../examples/rust/checkout.rs"]
 mod example;
+mod frameworks;
 mod limits;
 mod long;
 mod owner;
+mod programs;
+mod real_faults;
+mod workers;
 
 use crate::readings::list;
 use crate::surface::check_document;
@@ -22,21 +26,36 @@ const RESET: &str = "plait sql -e 'DELETE FROM orders; UPDATE stock SET qty = 10
 
 /// Each faulty checkout of `checkouts.py`, with the harm, the failure and a part of the reaction of its first finding.
 const FAULTY: [(&str, &str, &str, &str); 8] = [
-    ("retried-transaction", "doubled", "the answer to `COMMIT` is lost", "began again"),
+    (
+        "retried-transaction",
+        "doubled",
+        "the answer to `COMMIT` of `INSERT INTO orders (name) VALUES (?)` is lost",
+        "began again",
+    ),
     (
         "retried-insert",
         "doubled",
         "the answer to `INSERT INTO orders (name) VALUES (?)` is lost",
         "the server had done it",
     ),
-    ("reconnecting", "lost", "the connection is lost before `COMMIT`", "connected again"),
+    (
+        "reconnecting",
+        "lost",
+        "the connection is lost before `COMMIT` of `INSERT INTO orders (name) VALUES (?)`",
+        "connected again",
+    ),
     (
         "retried-statement",
         "lost",
-        "`COMMIT` meets a conflict (error 1213)",
+        "`COMMIT` of `INSERT INTO orders (name) VALUES (?)` meets a conflict (error 1213)",
         "rolled the whole transaction back",
     ),
-    ("unchecked-commit", "lost", "the connection is lost before `COMMIT`", "confirmed the order"),
+    (
+        "unchecked-commit",
+        "lost",
+        "the connection is lost before `COMMIT` of `INSERT INTO orders (name) VALUES (?)`",
+        "confirmed the order",
+    ),
     ("guarded", "lost", "the answer to `SET seen:? NX` is lost", "the server had done it"),
     (
         "old-read",
@@ -81,7 +100,8 @@ fn line(words: &[&str]) -> String {
 
 fn sweep(cluster: &Cluster, command: &str, more: &[&str]) -> Ran {
     cluster.shell(&line(
-        &[&["plait", "sweep", "--json", "--command", command, "--orders", ORDERS], more].concat(),
+        &[&["plait", "sweep", "--json", "--late-by", "50ms", "--command", command, "--orders", ORDERS], more]
+            .concat(),
     ))
 }
 
@@ -103,6 +123,7 @@ fn finds_each_fault(cluster: &Cluster, faulty: &[(&str, &str, &str, &str)]) {
         let first = &swept["findings"][0];
         assert_eq!((&first["harm"], &first["failure"]), (&json!(harm), &json!(failure)), "{name}: {swept:#}");
         assert!(first["reaction"].to_string().contains(reaction), "{name}: {first:#}");
+        assert_ne!(first["remedy"], "", "{name}");
         assert_eq!(swept["doubts"], json!([]), "{name}");
         // A race harms at each request from the read to the write.
         let is_harmful_race = |case: &&Value| case["failure"] == "race" && case["fate"] == "harmful";
@@ -116,9 +137,16 @@ fn accuses_no_sound_checkout(cluster: &Cluster) {
     assert_eq!(verdict(&sweep_checked(cluster, "keyed"), 0)["unconfirmed"], json!([]));
 
     let plain = verdict(&sweep_checked(cluster, "plain"), 0);
-    assert_eq!(plain["unconfirmed"], json!(["the answer to `COMMIT` is lost"]));
-    // Four requests can be lost or refused, three can meet a conflict or a second order, and one commits.
-    assert_eq!(plain["counts"]["tried"], 4 + 4 + 3 + 3 + 1, "{plain:#}");
+    let commit = "`COMMIT` of `INSERT INTO orders (name) VALUES (?)`";
+    assert_eq!(
+        plain["unconfirmed"],
+        json!([
+            format!("the answer to {commit} is lost"),
+            format!("{commit} is committed, but gets error 1180")
+        ])
+    );
+    // Four requests can be lost or refused, three can meet a conflict or a second order, and the commit has four more cases.
+    assert_eq!(plain["counts"]["tried"], 4 + 4 + 3 + 3 + 4, "{plain:#}");
 }
 
 #[test]
@@ -140,6 +168,11 @@ fn the_fields_of_findings_and_aims_are_kept() {
     check_document("sweep-check", &verdict(&sweep_checked(&cluster, "old-read"), 1));
     check_document("sweep-valid", &verdict(&sweep_checked(&cluster, "plain"), 0));
 
+    // Release 9c9d5b9 gives this name to the lost answer of the first COMMIT.
+    let released = "answer-lost:91d7f4f6:1";
+    let swept = verdict(&sweep(&cluster, &checkout("retried-transaction"), &["--case", released]), 1);
+    assert_eq!(swept["findings"][0]["cases"], json!([released]));
+
     let aim = cluster.plait(&["aim", "answer-lost", "COMMIT", "--json"]).ok().json();
     check_document("aimed", &json!({ "aim": aim, "status": { "faults": cluster.status()["faults"] } }));
 }
@@ -159,13 +192,13 @@ fn a_finding_has_a_command_that_repeats_it_and_statements_stay_text() {
     let report = std::fs::read_to_string(swept["report"].as_str().unwrap()).unwrap();
     assert!(
         report.contains("`&lt;b&gt;&amp; ]]&gt;`")
-            && !report.contains("`<b>")
+            && !report.contains("<b>&")
             && report.contains("finding 1")
     );
     let read = "import xml.etree.ElementTree as x; s = x.parse('sweep.xml').getroot(); \
         print(s.get('failures'), [t.get('name') for t in s if t.find('failure') is not None])";
     let failed = cluster.shell(&line(&["python3", "-c", read])).ok().out;
-    assert!(failed.starts_with("1 [") && failed.contains("`<b>& ]]>`"), "{failed}");
+    assert!(failed.starts_with("2 [") && failed.contains("AS <b>& ]]>`"), "{failed}");
 }
 
 #[test]
@@ -177,8 +210,19 @@ fn no_login_and_no_value_is_recorded() {
     let command = "redis-cli -u $REDIS_URL AUTH ann $SECRET; redis-cli -u $REDIS_URL SET a $SECRET; "
         .to_owned()
         + &checkout("retried-insert");
-    let words =
-        line(&["plait", "sweep", "--all", "--command", &command, "--orders", ORDERS, "--junit", "sweep.xml"]);
+    let words = line(&[
+        "plait",
+        "sweep",
+        "--all",
+        "--late-by",
+        "50ms",
+        "--command",
+        &command,
+        "--orders",
+        ORDERS,
+        "--junit",
+        "sweep.xml",
+    ]);
     assert_eq!(cluster.shell(&format!("SECRET=hunter2 {words}")).code, Some(1));
 
     let found =
@@ -202,7 +246,7 @@ fn what_was_not_seen_or_not_tried_is_not_valid() {
         "no request of the command came through",
     );
     has(doubt(sweep(&cluster, &checkout("past-the-door"), &[])), "a node's own SQL port was used");
-    has(doubt(sweep(&cluster, &checkout("plain"), &["--time-limit", "1ms"])), "12 cases were not tried");
+    has(doubt(sweep(&cluster, &checkout("plain"), &["--time-limit", "1ms"])), "15 cases were not tried");
     has(doubt(sweep(&cluster, &checkout("plain"), &["--case", "conflict:0:1"])), "1 case was not reached");
 
     // Without --before, the first harm breaks the check for all later cases.
@@ -236,6 +280,6 @@ fn a_sweep_shows_its_time_left() {
     }
     let ran = sweep(&shop("sweep-progress"), &checkout("plain"), &["--progress", "json"]);
 
-    let (_, rest) = ran.err.split_once("1 of 12, 0 harmful, about ").unwrap_or_else(|| panic!("{ran}"));
+    let (_, rest) = ran.err.split_once("1 of 15, 0 harmful, about ").unwrap_or_else(|| panic!("{ran}"));
     assert!(rest.starts_with(|first: char| first.is_ascii_digit()), "{ran}");
 }

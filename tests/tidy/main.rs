@@ -55,7 +55,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-words",
         ],
     ),
-    ("plait-aim", &["plait-wire"]),
+    ("plait-aim", &["plait-proto", "plait-wire"]),
     ("plait-words", &["plait-load"]),
     ("plait-lesson", &["plait-story", "plait-words"]),
     (

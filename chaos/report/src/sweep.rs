@@ -16,9 +16,17 @@ fn text(value: &Value) -> String {
     html(value.as_str().unwrap_or_default())
 }
 
+/// A sentence in which backticks enclose code.
+fn prose(value: &Value) -> String {
+    let part = |(at, part): (usize, &str)| {
+        if at % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }
+    };
+    text(value).split('`').enumerate().map(part).collect()
+}
+
 /// A clause as the beginning of a sentence.
 fn capital(clause: &Value) -> String {
-    let mut sentence = text(clause);
+    let mut sentence = prose(clause);
     sentence.get_mut(..1).into_iter().for_each(str::make_ascii_uppercase);
     sentence
 }
@@ -37,28 +45,79 @@ fn message(message: &Value) -> String {
     let (class, run) = if message["run"] == 2 { ("second", "second order, ") } else { ("", "") };
     let (failure, sign) = if message["is_failure"] == true { ("failure", "✘ ") } else { ("", "") };
     let (service, request, answer) =
-        (text(&message["service"]), text(&message["request"]), text(&message["answer"]));
+        (text(&message["service"]), text(&message["request"]), prose(&message["answer"]));
+    let lane = message["lane"].as_u64().unwrap_or(1);
     format!(
-        "{skipped}<li class=\"{class}\"><div class=\"arrow\"><small>{run}{service}</small> <code>{request}</code></div>\
+        "{skipped}<li class=\"{class}\" style=\"--lane: {lane}\"><div class=\"arrow\"><small>{run}{service}</small> <code>{request}</code></div>\
          <div class=\"arrow back {failure}\">{sign}{answer}</div></li>\n"
     )
 }
 
+/// A sequence diagram, with a lane for each connection.
+fn diagram(sequence: &[Value]) -> String {
+    let lanes: BTreeMap<u64, &Value> =
+        sequence.iter().map(|it| (it["lane"].as_u64().unwrap_or(1), it)).collect();
+    let lane = |(number, message): (&u64, &&Value)| {
+        format!(
+            "<span class=\"lane\" style=\"--lane: {number}\">{}<br><small>{} {number}</small></span>",
+            text(&message["client"]),
+            text(&message["service"])
+        )
+    };
+    format!(
+        "<div class=\"wide\"><figure class=\"sequence\" style=\"--lanes: {}\">{}<span class=\"server\">server</span><ol class=\"messages\">\n{}</ol></figure></div>",
+        lanes.len(),
+        lanes.iter().map(lane).collect::<String>(),
+        sequence.iter().map(message).collect::<String>()
+    )
+}
+
+/// It is left out if it has no text.
+fn paragraph(title: &str, text: &str) -> String {
+    if text.is_empty() { String::new() } else { format!("<p><b>{title}.</b> {text}</p>\n") }
+}
+
+fn measures(all: &Value) -> String {
+    list(all).iter().map(prose).collect::<Vec<_>>().join("; ")
+}
+
+fn differences(groups: &[Value]) -> String {
+    let group = |group: &Value| {
+        let example = match list(&group["cases"]).len() {
+            0 => String::new(),
+            count => format!(
+                "<br>Cases: {count}, such as if {}.<code class=\"repeat\">{}</code>",
+                prose(&group["failure"]),
+                text(&group["repeat"])
+            ),
+        };
+        paragraph(
+            &capital(&group["state"]).replace('-', " "),
+            &format!("{}.{example}", prose(&group["effect"])),
+        )
+    };
+    let all: String = groups.iter().map(group).collect();
+    if all.is_empty() {
+        all
+    } else {
+        format!("<section id=\"effects\"><h2>Unusual effects</h2>{all}</section>\n")
+    }
+}
+
 fn finding((at, finding): (usize, &Value)) -> String {
-    let messages: String = list(&finding["sequence"]).iter().map(message).collect();
-    let [failure, outcome, reaction, remedy, repeat] =
-        ["failure", "outcome", "reaction", "remedy", "repeat"].map(|name| text(&finding[name]));
+    let (diagram, repeat) = (diagram(list(&finding["sequence"])), text(&finding["repeat"]));
+    let [failure, outcome, reaction] = ["failure", "outcome", "reaction"].map(|name| prose(&finding[name]));
+    let effect = paragraph("The effect", &measures(&finding["effect"]));
+    let remedy = paragraph("The usual remedy", &text(&finding["remedy"]));
     let (number, cases) = (at + 1, list(&finding["cases"]).len());
     let others =
         if cases > 1 { format!(" {cases} cases end in this way; this is the first.") } else { String::new() };
     format!(
         "<section id=\"finding-{number}\"><h2>Finding {number}</h2>
 <p><b>The harm.</b> If {failure}, {outcome}.</p>
-<p><b>The application.</b> {reaction}{others}</p>
-<figure class=\"sequence\"><div class=\"lanes\"><span>application</span><span>server</span></div><ol class=\"messages\">
-{messages}</ol></figure>
-<p><b>The usual remedy.</b> {remedy}</p>
-<p>This repeats the case:</p><code class=\"repeat\">{repeat}</code></section>\n"
+{effect}<p><b>The application.</b> {reaction}{others}</p>
+{diagram}
+{remedy}<p>This repeats the case:</p><code class=\"repeat\">{repeat}</code></section>\n"
     )
 }
 
@@ -70,6 +129,7 @@ fn cell(case: Option<&Value>, findings: &[Value]) -> String {
         (_, Some(number)) => format!("<a href=\"#finding-{number}\">✘ finding {number}</a>"),
         ("sound", _) => "✔".to_owned(),
         ("unconfirmed", _) => "✔ unconfirmed".to_owned(),
+        ("differs", _) => "<a href=\"#effects\">≠ differs</a>".to_owned(),
         ("not-reached", _) => "? not reached".to_owned(),
         ("left-out", _) => "–".to_owned(),
         _ => "? not tried".to_owned(),
@@ -90,14 +150,19 @@ fn grid(sweep: &Value) -> String {
     }
     rows.retain(|_, cases| cases.iter().any(|case| case["fate"] != "left-out"));
 
-    let (failures, findings) = (list(&sweep["failures"]), list(&sweep["findings"]));
+    let (mut failures, findings) = (list(&sweep["failures"]).to_vec(), list(&sweep["findings"]));
+    failures.retain(|failure| rows.values().flatten().any(|case| case["failure"] == *failure));
     let row = |(at, cases): (&u64, &Vec<&Value>)| {
         let request = &sweep["recorded"][*at as usize];
         let case = |failure: &Value| cases.iter().copied().find(|case| case["failure"] == *failure);
         let cells: String = failures.iter().map(|failure| cell(case(failure), findings)).collect();
         let (service, shape) = (text(&request["service"]), text(&request["shape"]));
+        let subject = request["commits"]
+            .as_str()
+            .map(|write| format!(" of <code>{}</code>", html(write)))
+            .unwrap_or_default();
         format!(
-            "<tr><th scope=\"row\"><small>{} {service}</small> <code>{shape}</code></th>{cells}</tr>\n",
+            "<tr><th scope=\"row\"><small>{} {service}</small> <code>{shape}</code>{subject}</th>{cells}</tr>\n",
             at + 1
         )
     };
@@ -114,11 +179,14 @@ pub(crate) fn page(sweep: &Value) -> String {
     let [tried, harmful, left_out, not_reached, not_tried] =
         ["tried", "harmful", "left_out", "not_reached", "not_tried"].map(count);
     let [verdict, sentence, covers, outside] =
-        ["verdict", "sentence", "services_title", "outside"].map(|name| text(&sweep[name]));
+        ["verdict", "sentence", "services_title", "outside"].map(|name| prose(&sweep[name]));
     let (word, grid) = (capital(&sweep["verdict"]), grid(sweep));
     let sentence = if harmful > 0 { format!("harm in {harmful} of {tried} cases") } else { sentence };
 
     let findings: String = list(&sweep["findings"]).iter().enumerate().map(finding).collect();
+    let (usual, differences) =
+        (paragraph("The usual effect", &measures(&sweep["usual"])), differences(list(&sweep["differences"])));
+    let late = items("The order is stored only after its run", &sweep["stored_late"]);
     let doubts = items("What the sweep could not see", &sweep["doubts"]);
     let unconfirmed = items(
         "The command fails although its order is stored, so a buyer would order again",
@@ -133,9 +201,9 @@ pub(crate) fn page(sweep: &Value) -> String {
 <h1><span class=\"verdict-{verdict}\">{word}:</span> {sentence}.</h1>
 <p>Cases: {tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried.
 Outside this sweep: {outside}.</p>
-{findings}{doubts}<section><h2>Each request, and each failure</h2>
+{usual}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
 <p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a failure that the request can't have.</p>
 {grid}</section>
-{unconfirmed}</body></html>\n"
+{unconfirmed}{late}</body></html>\n"
     )
 }

@@ -101,8 +101,13 @@ impl AsyncConnection {
     }
 
     pub async fn ask(&mut self, words: &[&str]) -> io::Result<Answer> {
+        self.ask_encoded(&encode(words)).await
+    }
+
+    /// Sends one command that [`encode`] has made.
+    pub async fn ask_encoded(&mut self, command: &[u8]) -> io::Result<Answer> {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
-        self.stream.write_all(&encode(words)).await?;
+        self.stream.write_all(command).await?;
         loop {
             let mut rest = &self.buffer[..];
             if let Some(answer) = Answer::read(&mut rest).map_err(io::Error::other)? {

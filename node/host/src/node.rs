@@ -126,7 +126,7 @@ pub async fn run_with<N: Net>(
         Err(exit) => return exit,
     };
     let (keys, sql_tls) =
-        match Keys::read(&config).and_then(|keys| Ok((keys, edge::mysql::tls::acceptor(&config.sql)?))) {
+        match Keys::read(&config).and_then(|keys| Ok((keys, edge::mysql::acceptor(&config.sql)?))) {
             Ok((keys, sql_tls)) => (keys.map(Arc::new), sql_tls),
             Err(why) => return Exit::Environment(why),
         };

@@ -27,7 +27,7 @@ pub fn is_stored(client: &mut Raw, name: &str) -> bool {
 }
 
 /// The answer to the COMMIT of an order when `fault` happens just before it, and whether the order is stored.
-fn commit_after(cluster: &Cluster, name: &str, fault: &str) -> (Told, bool) {
+pub fn commit_after(cluster: &Cluster, name: &str, fault: &str) -> (Told, bool) {
     let mut client = begin_order(at_door(cluster), name);
     cluster.shell(fault).ok();
     let told = client.query("COMMIT");
@@ -35,7 +35,7 @@ fn commit_after(cluster: &Cluster, name: &str, fault: &str) -> (Told, bool) {
     (told, is_stored(&mut at_door(cluster), name))
 }
 
-fn main_node(cluster: &Cluster) -> String {
+pub fn main_node(cluster: &Cluster) -> String {
     cluster.status()["front_door"]["main"].as_str().expect("the door leads to a node").to_owned()
 }
 
@@ -121,9 +121,30 @@ fn a_client_that_prefers_tls_does_not_escape_an_aim() {
     let cluster = shop("aim-tls");
     let script = format!(
         "client() {{ mariadb --ssl -h 127.0.0.1 -P {} -uplait -pplait shop \"$@\" 2>&1; }}
-        client --skip-reconnect -e 'system plait aim request-lost DELETE'; client -e 'DELETE FROM orders'; plait aim fired",
+        client --skip-reconnect -e 'system plait aim request-lost DELETE'; client --ssl-verify-server-cert --ssl-ca=t/keys/sql/ca.pem -e 'DELETE FROM orders'; plait aim fired",
         cluster.base + 6
     );
     let said = cluster.shell(&script).ok().out;
     assert!(said.contains("has closed 1 open connection") && said.contains("f1 has fired"), "{said}");
+}
+
+/// Prepares a statement with one parameter. Returns its first execution, and a later one, which lacks the parameter's type.
+pub fn prepare(client: &mut Raw, statement: &str) -> [Vec<u8>; 2] {
+    client.send(0, &[&[0x16], statement.as_bytes()].concat()).unwrap();
+    let [prepared, _parameter, _end] = [(); 3].map(|()| client.packet().unwrap().1);
+    let head = [&prepared[1..5], &[0, 1, 0, 0, 0, 0]].concat();
+    [[&head[..], &[1, 1, 0, 1]].concat(), [&head[..], &[0, 1]].concat()]
+}
+
+/// The answers to both executions, if a conflict is aimed at the first.
+pub fn execute_after_conflict(cluster: &Cluster) -> [Told; 2] {
+    cluster.plait(&["aim", "conflict", "UPDATE"]).ok();
+    let mut client = at_door(cluster);
+    prepare(&mut client, "UPDATE stock SET qty = qty - ?").map(|execution| client.command(0x17, &execution))
+}
+
+#[test]
+fn a_prepared_statement_can_be_retried_after_a_conflict() {
+    let [first, second] = execute_after_conflict(&shop("aim-prepared"));
+    assert_eq!((first.error(), second), (Some(1213), Told::Ok));
 }

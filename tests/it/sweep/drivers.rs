@@ -37,7 +37,10 @@ fn finds_only_the_fault(cluster: &Cluster, server: &mut Command, port: u16, driv
         let swept = verdict(&sweep(cluster, &command("plain"), &[]), 1);
         assert_eq!(swept["violations"].as_array().map(Vec::len), Some(1), "{driver}: {swept:#}");
         assert!(
-            swept["sentence"].to_string().to_lowercase().contains("answer to `commit` is lost"),
+            swept["sentence"]
+                .to_string()
+                .to_lowercase()
+                .contains("answer to `commit` of `insert into orders (name) values (?)` is lost"),
             "{driver}: {swept:#}"
         );
         for shape in ["INSERT INTO orders (name) VALUES (?)", "INCR visits", "EXEC"] {

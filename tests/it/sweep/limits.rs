@@ -10,7 +10,7 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// A command that leaves a process in a session of its own, notes its id, and hangs.
 fn hanging(cluster: &Cluster) -> String {
-    format!("setsid sleep 600 & echo $! > {}/left; wait", cluster.home.display())
+    format!("setsid env -i sleep 600 & echo $! > {}/left; wait", cluster.home.display())
 }
 
 fn left_by(cluster: &Cluster) -> u32 {
@@ -48,16 +48,17 @@ fn a_command_that_does_not_work_is_refused() {
 }
 
 #[test]
-fn another_client_refuses_a_sweep_and_is_named() {
+fn another_writer_refuses_a_sweep_and_is_named() {
     let cluster = shop("sweep-other");
     let swept = std::thread::scope(|scope| {
-        let sweeping = scope.spawn(|| sweep(&cluster, "true", &[]));
+        let sweeping = scope.spawn(|| sweep(&cluster, "true", &["--wait-limit", "1s"]));
         while !sweeping.is_finished() {
-            Raw::try_open(cluster.base + 6).map(|mut other| other.query("SELECT qty FROM stock"));
+            Raw::try_open(cluster.base + 6)
+                .map(|mut other| other.query("INSERT INTO orders (name) VALUES (SLEEP(0.02))"));
         }
         sweeping.join().unwrap()
     });
-    refused(swept, 6, "`SELECT qty FROM stock` came while no command ran");
+    refused(swept, 6, "`INSERT INTO orders (name) VALUES (SLEEP(?))` came while no command ran");
 }
 
 #[test]

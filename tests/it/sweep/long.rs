@@ -2,8 +2,8 @@
 
 use super::aim::{at_door, begin_order, is_stored};
 use super::{
-    FAULTY, accuses_no_sound_checkout, finds_each_fault, has_drivers, line, make_tables, sweep_checked,
-    verdict,
+    FAULTY, accuses_no_sound_checkout, finds_each_fault, has_drivers, line, make_tables, programs,
+    sweep_checked, verdict,
 };
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
@@ -14,7 +14,7 @@ use std::time::Duration;
 const WAIT_MAX: Duration = Duration::from_secs(120);
 
 /// The answers of a cache to commands that are sent at once.
-fn cache_answers(port: u16, commands: &str) -> String {
+pub fn cache_answers(port: u16, commands: &str) -> String {
     let mut stream = std::net::TcpStream::connect(("127.0.0.1", port)).unwrap();
     write!(stream, "AUTH plait\r\n{commands}QUIT\r\n").unwrap();
     std::io::read_to_string(stream).unwrap()
@@ -28,6 +28,18 @@ fn a_refusal_of_the_cache_is_that_of_a_replica(cluster: &Cluster) {
     let real = cache_answers(replica, commands);
     assert!(real.contains("-READONLY") && real.contains("-EXECABORT"), "{real}");
     assert_eq!(cache_answers(door, commands), real);
+
+    // The error of a script ends with its hash.
+    let scripts = "DEL a\r\nMULTI\r\nEVAL \"return redis.call('INCR', 'a')\" 0\r\nEXEC\r\n\
+        EVAL \"return redis.pcall('INCR', 'a').err\" 0\r\nEVAL \"return redis.call('PUBLISH', 'a', 1)\" 0\r\n\
+        EVAL \"return redis.error_reply('no_room')\" 0\r\nWAIT 0 1\r\nROLE\r\n";
+    cluster.plait(&["aim", "refused", "--cache"]).ok();
+    let [aimed, real] = [door, replica].map(|port| {
+        let answers = cache_answers(port, scripts);
+        let until_role = answers.split_once("slave").unwrap_or_else(|| panic!("{answers}")).0;
+        until_role.lines().map(|line| line.split(" script: ").next().unwrap().to_owned()).collect::<Vec<_>>()
+    });
+    assert_eq!(aimed, real);
 
     // Each command that Redis counts as a write is refused, and none that it counts as a read.
     for (category, is_refused) in [("write", true), ("read", false)] {
@@ -55,6 +67,17 @@ fn a_conflict_is_that_of_galera(cluster: &Cluster) {
     let mut aimed = begin_order(at_door(cluster), "aimed");
     cluster.plait(&["aim", "conflict", "COMMIT"]).ok();
     assert_eq!((aimed.query("COMMIT"), is_stored(&mut aimed, "aimed")), real);
+
+    for (words, command, body) in [("ROLLBACK", 0x03, "ROLLBACK"), ("ping", 0x0e, ""), ("reset", 0x1f, "")] {
+        let mut loser = begin_order(Raw::open(cluster, 2), "real");
+        Raw::open(cluster, 3).ok("UPDATE stock SET qty = qty + 1");
+        cluster.shell("plait wait --for equal").ok();
+        let real = loser.command(command, body.as_bytes());
+
+        let mut aimed = begin_order(at_door(cluster), "aimed");
+        cluster.plait(&["aim", "conflict", words]).ok();
+        assert_eq!(aimed.command(command, body.as_bytes()), real, "{words}");
+    }
 }
 
 /// The race of the checkout `old-read-in-transaction`, made by two clients without any tap.
@@ -77,6 +100,11 @@ fn a_refusal_of_sql_is_that_of_a_minority(cluster: &Cluster) {
         "SELECT qty FROM stock",
         "SET @a = 1",
         "SELECT 1",
+        "SELECT 1 FROM dual",
+        "SELECT COUNT(*) > 0 FROM information_schema.engines",
+        "DO 1",
+        "LOCK TABLES stock READ",
+        "PREPARE s FROM 'SELECT 1'",
         "BEGIN",
         "DELETE FROM orders",
         "COMMIT",
@@ -105,6 +133,12 @@ fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() 
     accuses_no_sound_checkout(&cluster);
     assert_eq!(verdict(&sweep_checked(&cluster, "named-lock"), 1)["findings"][0]["harm"], "check");
 
+    if need::program("php") {
+        programs::make_more_tables(&cluster);
+        programs::finds_each_single_fault(&cluster);
+        assert_eq!(verdict(&programs::sweep(&cluster, "sentinel", &[]), 1)["findings"][0]["harm"], "doubled");
+    }
+
     a_refusal_of_the_cache_is_that_of_a_replica(&cluster);
     a_conflict_is_that_of_galera(&cluster);
     a_race_is_that_of_two_nodes(&cluster);
@@ -129,21 +163,12 @@ fn wordpress_doubles_a_comment_and_its_site_is_as_it_was_afterwards() {
     // WordPress takes no two comments of one address within 15 s.
     let forget = "plait sql -e 'DELETE FROM wp_comments'";
     let comment = "curl -fsS --noproxy '*' ${SITE_URL}wp-comments-post.php -d comment_post_ID=1 -d author=Ann -d email=ann@example.com -d comment=$PLAIT_ORDER";
-    let words = [
-        "plait",
-        "sweep",
-        "--json",
-        "--before",
-        forget,
-        "--orders",
-        "SELECT comment_content FROM wp_comments",
-        "--command",
-    ];
+    let words = ["plait", "sweep", "--json", "--before", forget, "--late-by", "50ms", "--command"];
     let swept = verdict(&cluster.shell(&(line(&words) + &line(&[comment]))), 1);
     let doubled = swept["findings"].as_array().unwrap().iter().find(|finding| finding["harm"] == "doubled");
     assert!(
         doubled
-            .is_some_and(|it| it["failure"].to_string().contains("the answer to `INSERT INTO `wp_comments`")),
+            .is_some_and(|it| it["failure"].to_string().contains("the answer to `INSERT INTO wp_comments")),
         "{swept:#}"
     );
     assert_eq!(state(), before);

@@ -47,7 +47,7 @@ fn run_gives_the_variables_and_returns_the_exit_code() {
         Some(128 + 15)
     );
     run(generous(binary("plait")).args(["run", "--", "no-such-program"]).env("TMPDIR", &test.home), WAIT_MAX)
-        .refused(2);
+        .refused(127);
     assert_eq!(is_clean(&test), Ok(()));
 }
 
@@ -56,7 +56,7 @@ fn run_leaves_nothing_after_any_signal() {
     let test = Cluster::new("run-kill");
     for signal in [libc::SIGTERM, libc::SIGKILL] {
         let mut plait =
-            private(&test, "setsid sleep 600 & echo $!; wait").stdout(Stdio::piped()).spawn().unwrap();
+            private(&test, "setsid env -i sleep 600 & echo $!; wait").stdout(Stdio::piped()).spawn().unwrap();
         let line = BufReader::new(plait.stdout.take().unwrap()).lines().next().unwrap().unwrap();
         let left = Process::of(line.parse().unwrap()).expect("it runs");
 
@@ -72,6 +72,23 @@ fn run_leaves_nothing_after_any_signal() {
     wait::until("it begins to start", WAIT_MAX, || if has_logs() { Ok(()) } else { Err("no logs".into()) });
     starting.kill().and_then(|()| starting.wait()).unwrap();
     wait::until("all is gone", WAIT_MAX, || is_clean(&test));
+}
+
+#[test]
+fn run_passes_signals_on_as_env_would() {
+    let test = Cluster::new("run-signals");
+    for name in ["HUP", "INT", "QUIT", "TERM", "USR1", "USR2", "ALRM"] {
+        let line = format!("trap 'exit 7' {name}; sleep 600 & kill -{name} $PPID; wait");
+        let ran = test
+            .shell(&format!("TMPDIR=$PWD env --default-signal plait run -- sh -c {}", super::line(&[&line])));
+        assert_eq!(ran.code, Some(7), "{name}: {ran}");
+    }
+
+    let ignored = test.shell("TMPDIR=$PWD nohup plait run -- sh -c 'kill -HUP $PPID $$; exit 7'");
+    assert_eq!(ignored.code, Some(7), "{ignored}");
+    let ended = private(&test, "kill $PPID; exec sleep 600").status().unwrap();
+    assert_eq!(std::os::unix::process::ExitStatusExt::signal(&ended), Some(libc::SIGTERM));
+    assert_eq!(is_clean(&test), Ok(()));
 }
 
 #[test]

@@ -12,6 +12,14 @@ enum What {
     RequestLost,
     /// The server runs the request, and the connection is closed before the answer
     AnswerLost,
+    /// The server runs the request and those sent behind it, and the connection is closed before any answer
+    PipelineLost,
+    /// The server runs the request, and the answer comes after 6 s
+    AnswerLate,
+    /// The transaction is committed, and the request gets error 1180
+    AmbiguousCommit,
+    /// The transaction is rolled back, and the request gets error 1180
+    AmbiguousRollback,
     /// The request's transaction is rolled back, with error 1213
     Conflict,
     /// The request gets error 1047 or READONLY, and so do all later requests of its connection
@@ -48,6 +56,10 @@ pub(super) async fn run(ctx: &Ctx, AimArgs { what, text, nth, cache }: AimArgs) 
     let failure = match what {
         What::RequestLost => Failure::RequestLost,
         What::AnswerLost => Failure::AnswerLost,
+        What::PipelineLost => Failure::PipelineLost,
+        What::AnswerLate => Failure::AnswerLate,
+        What::AmbiguousCommit => Failure::AmbiguousCommit,
+        What::AmbiguousRollback => Failure::AmbiguousRollback,
         What::Conflict => Failure::Conflict,
         What::Refused => Failure::Refused,
         What::Kill => Failure::Kill,

@@ -93,7 +93,9 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
     };
     let mut cache = Connection::open(local(port), ctx.patience(ANSWER_MAX)).map_err(broken)?;
     let login = password.iter().map(|password| ["AUTH", password]);
-    for command in login.chain(database.map(|database| ["SELECT", database])) {
+    let aside =
+        std::env::var_os(plait_sweep::ASIDE_VARIABLE).map(|_| ["ECHO", plait_control::aim::cache::ASIDE]);
+    for command in aside.into_iter().chain(login).chain(database.map(|database| ["SELECT", database])) {
         // A refused password is no failure yet: the cache may need none, or the input may log in.
         match cache.ask(&command).map_err(broken)? {
             Answer::Error(why) if why.starts_with("MASTERDOWN") => {

@@ -1,22 +1,28 @@
 //! `plait run` gives one command a private cluster.
 
+mod signals;
+
 use crate::cli::{Ctx, RealArgs};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
-use plait_control::ops::owner::{self, RUN_VARIABLE, Removal};
+use plait_control::ops::owner::{self, Removal};
 use plait_control::ops::{env, up};
 use plait_control::ports::ANY_BASE;
 use plait_control::process::Process;
+use plait_control::process::mark::{HELPER, Mark};
 use plait_control::programs::sibling;
 use rustix::fs::Mode;
-use rustix::process::{Signal, umask};
+use rustix::process::umask;
+use signals::Ignored;
 use std::ffi::OsString;
-use std::io::IsTerminal;
+use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{ExitCode, ExitStatus};
-use tokio::process::{Child, Command};
-use tokio::signal::unix::{SignalKind, signal};
+use std::process::{Command, ExitCode, ExitStatus};
+
+/// The exit codes of `env` and of a shell, for a command that is missing, and for one that can't be run.
+const NOT_FOUND: u8 = 127;
+const NOT_RUNNABLE: u8 = 126;
 
 #[derive(Debug, clap::Args)]
 pub struct RunArgs {
@@ -49,47 +55,24 @@ fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<Command> {
         .env("PLAIT_HOME", &place.home)
         .env("PLAIT_NAME", &place.name)
         .env("PLAIT_PORT_BASE", port_base.to_string());
-    command.env(RUN_VARIABLE, &place.home);
+    Mark::of_run(&place.home).give(&mut command, HELPER);
     Ok(command)
 }
 
-/// Waits for the command, and passes signals on to it. A terminal has sent it Ctrl-C already.
-async fn follow(mut child: Child) -> std::io::Result<ExitStatus> {
-    let (process, has_terminal) = (child.id().and_then(Process::now), std::io::stdin().is_terminal());
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut hangup = signal(SignalKind::hangup())?;
-
-    loop {
-        let came = tokio::select! {
-            status = child.wait() => return status,
-            _ = interrupt.recv(), if !has_terminal => Signal::INT,
-            _ = terminate.recv() => Signal::TERM,
-            _ = hangup.recv() => Signal::HUP,
-        };
-        process.iter().for_each(|process| _ = process.signal(came));
-    }
-}
-
-async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<ExitCode> {
+async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Result<ExitStatus>> {
+    let ignored = Ignored::now();
     let set = [args.set, args.real.settings()].concat();
     let up =
         up::up(ctx, &up::Options { port_base: Some(ANY_BASE), timing_scale: args.timing_scale, set }, None)
             .await?;
     up.out.map_or(Ok(()), Err)?;
 
-    let mut command = command(ctx, &args.command, up.cluster.base)?;
+    let command = command(ctx, &args.command, up.cluster.base)?;
     let own_umask = umask(users_umask);
-    let started = command.spawn();
+    let started = signals::start(command, ignored);
     umask(own_umask);
 
-    let failed = |e: std::io::Error| {
-        Fail::usage(format!("can't run {}", args.command[0].display()), e.to_string())
-            .next("for a line of the shell: plait run -- sh -c 'LINE'")
-    };
-    let status = follow(started.map_err(failed)?).await.map_err(failed)?;
-    // A shell reports a signal in the same way.
-    Ok(ExitCode::from(status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1) as u8))
+    Ok(async { started?.await }.await)
 }
 
 pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
@@ -101,10 +84,28 @@ pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
     let mut private = Context::new(Place::new(home, "default")?, None);
     private.timeout = ctx.timeout;
     let mut reaper = owner::appoint(&private.place, Process::myself(), Removal::Home)?;
+    let what = format!("can't run {}", args.command[0].display());
     let outcome = serve(&private, args, users_umask).await;
 
     // If this fails, the reaper tries again.
     owner::end(&private.after_cancellation(), Removal::Home).await?;
     let _ = reaper.kill().and_then(|()| reaper.wait());
-    outcome
+
+    match outcome? {
+        Ok(status) => {
+            status.signal().into_iter().for_each(signals::share_end);
+            // A shell reports a signal in the same way.
+            Ok(
+                ExitCode::from(
+                    status.code().or(status.signal().map(|signal| 128 + signal)).unwrap_or(1) as u8
+                ),
+            )
+        }
+        Err(e) => {
+            ctx.say.failed(
+                &Fail::usage(what, e.to_string()).next("for a line of the shell: plait run -- sh -c 'LINE'"),
+            );
+            Ok(ExitCode::from(if e.kind() == io::ErrorKind::NotFound { NOT_FOUND } else { NOT_RUNNABLE }))
+        }
+    }
 }

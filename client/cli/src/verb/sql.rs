@@ -80,6 +80,10 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
     // gRPC has no forwarding port (front door), so by default use the node that the SQL front door forwards to.
     let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
     let mut session = open(ctx, &cluster, slot).await?;
+    if let Some(aside) = std::env::var_os(plait_sweep::ASIDE_VARIABLE).filter(|_| !cluster.real().is_empty())
+    {
+        plait_control::home::write(aside.as_ref(), "")?;
+    }
     match (&args.execute, file) {
         (Some(text), _) => {
             let mut results = Vec::new();

@@ -2,27 +2,33 @@
 
 use crate::cli::Ctx;
 use crate::say::{Say, count};
-use plait_control::aim::Case;
+use plait_control::aim::{Case, LATE_BY};
 use plait_control::fail::Res;
 use plait_control::faults;
-use plait_control::text::counted;
-use plait_sweep::{Counts, Finding, Options, Swept};
+use plait_control::text::{counted, quoted};
+use plait_sweep::{ACCEPTED_FILE, Counts, Finding, Group, Options, Swept, WAIT_LIMIT};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// So many unconfirmed cases are listed. The report has all.
+/// So many cases or measures of one kind are listed. The report has all.
 const LISTED_MAX: usize = 5;
 
 #[derive(Debug, clap::Args)]
 pub struct SweepArgs {
-    /// A shell command that places one order, named $PLAIT_ORDER, with the variables of `plait env`; exit code 0 means confirmed [default: a buyer of the site's shop]
-    #[arg(long, requires = "orders")]
+    /// The command that does one operation, with the variables of `plait env` and a new name in $PLAIT_ORDER; exit code 0 means confirmed [default: a buyer of the site's shop]
+    #[arg(last = true, value_name = "COMMAND", group = "application")]
+    words: Vec<String>,
+    /// The same as a line for the shell
+    #[arg(long, group = "application")]
     command: Option<String>,
-    /// A query with one row for each order, which has the order's name in it
-    #[arg(long, value_name = "SQL", requires = "command")]
+    /// A shell command for a worker or a server, which the sweep starts, kills and restarts
+    #[arg(long, value_name = "COMMAND")]
+    worker: Vec<String>,
+    /// A query with one row for each order, which has the order's name in it [default: compare with runs without a fault]
+    #[arg(long, value_name = "SQL", requires = "application")]
     orders: Option<String>,
-    /// A query that must return no row; @plait_order is the order's name. With a check, races are tried too
+    /// A query that must return no row; @plait_order is the order's name
     #[arg(long, value_name = "SQL")]
     check: Vec<String>,
     /// A shell command that must succeed, for state outside the database
@@ -31,7 +37,7 @@ pub struct SweepArgs {
     /// A shell command that prepares each run
     #[arg(long, value_name = "COMMAND")]
     before: Option<String>,
-    /// A shell command that runs before the checks, for work that is left to cron or a queue
+    /// A shell command that runs after each order, as cron would; its requests get failures too
     #[arg(long, value_name = "COMMAND")]
     settle: Option<String>,
     /// Try only this case, as a finding names it
@@ -40,9 +46,27 @@ pub struct SweepArgs {
     /// Also try the cases that can hardly differ from others
     #[arg(long)]
     all: bool,
-    /// Also give error 1213 to statements outside a transaction, which Galera repeats by itself
+    /// Also give error 1213 to a plain INSERT outside a transaction, which Galera repeats by itself
     #[arg(long)]
     autocommit_conflicts: bool,
+    /// Also let the reads at $PLAIT_SQL_READER lag behind a commit
+    #[arg(long)]
+    stale_reads: bool,
+    /// Also let a failover of the cache lose acknowledged writes
+    #[arg(long)]
+    lost_writes: bool,
+    /// Accept the effects that are to review, and add them to the file of --accepted
+    #[arg(long)]
+    accept: bool,
+    /// The file of effects that do no harm [default: plait-sweep.accepted]
+    #[arg(long, value_name = "FILE")]
+    accepted: Option<PathBuf>,
+    /// Longest delay of a late answer; make it longer than your time-outs [default: 6s]
+    #[arg(long, value_name = "SPAN", value_parser = faults::span)]
+    late_by: Option<Duration>,
+    /// Longest wait for late work, and for the application to work again after a case [default: 100s]
+    #[arg(long, value_name = "SPAN", value_parser = faults::span)]
+    wait_limit: Option<Duration>,
     /// Begin no case after this time, as in 10m
     #[arg(long, value_name = "SPAN", value_parser = faults::span)]
     time_limit: Option<Duration>,
@@ -58,21 +82,45 @@ fn row(name: &str, value: &str) -> String {
     format!("\n  {name:<15}{value}")
 }
 
+fn measures(all: &[String]) -> String {
+    let more = (all.len() > LISTED_MAX).then(|| format!("and {} more", all.len() - LISTED_MAX));
+    all.iter().take(LISTED_MAX).cloned().chain(more).collect::<Vec<_>>().join("; ")
+}
+
+/// Lists some cases below a heading, if there are any.
+fn listed(name: &str, heading: &str, cases: &[String]) -> String {
+    let more = cases.len().saturating_sub(LISTED_MAX) as u64;
+    let mut text = if cases.is_empty() { String::new() } else { row(name, heading) };
+    text.extend(cases.iter().take(LISTED_MAX).map(|case| row("", &format!("if {case}"))));
+    text.extend((more > 0).then(|| row("", &format!("and also in {}", counted(more, "more case")))));
+    text
+}
+
+fn to_review(say: &Say, group: &Group) -> String {
+    let cases = counted(group.cases.len() as u64, "case");
+    let mut text = say.strong(&format!("To review: {}.", group.effect));
+    text.extend(group.failure.iter().map(|failure| row(&cases, &format!("such as if {failure}"))));
+    text.extend(group.repeat.iter().map(|repeat| row("repeat it", repeat)));
+    text + "\n\n"
+}
+
 fn finding(say: &Say, number: usize, finding: &Finding) -> String {
     let title = format!("{number}. If {}, {}.", finding.failure, finding.outcome);
     let alike = counted(finding.cases.len() as u64 - 1, "more case");
     let rows = [
+        (!finding.effect.is_empty()).then(|| row("effect", &measures(&finding.effect))),
         Some(row("application", &finding.reaction)),
-        Some(row("remedy", finding.remedy)),
+        (!finding.remedy.is_empty()).then(|| row("remedy", finding.remedy)),
         (finding.cases.len() > 1).then(|| row("alike", &alike)),
         Some(row("repeat it", &finding.repeat)),
     ];
     say.strong(&title) + &rows.into_iter().flatten().collect::<String>() + "\n\n"
 }
 
-fn text(say: &Say, swept: &Swept) -> String {
+fn text(say: &Say, swept: &Swept, options: &Options) -> String {
     let mut text: String =
         (1..).zip(&swept.findings).map(|(number, one)| finding(say, number, one)).collect();
+    text.extend(swept.differences.iter().filter(|group| group.is_open()).map(|group| to_review(say, group)));
     // The findings above have told of each violation.
     let mut verdict = swept.ended.verdict.clone();
     verdict.violations.truncate(1);
@@ -85,15 +133,20 @@ fn text(say: &Say, swept: &Swept) -> String {
         "{tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried"
     );
     text += &row("cases", &cases);
+    text.extend((!swept.usual.is_empty()).then(|| row("usual effect", &measures(&swept.usual))));
 
-    if !swept.unconfirmed.is_empty() {
-        text += &row(
-            "unconfirmed",
-            "the command fails although its order is stored, so a buyer would order again:",
-        );
-        text.extend(swept.unconfirmed.iter().take(LISTED_MAX).map(|case| row("", &format!("if {case}"))));
-        let more = swept.unconfirmed.len().saturating_sub(LISTED_MAX) as u64;
-        text.extend((more > 0).then(|| row("", &format!("and also in {}", counted(more, "more case")))));
+    let heading = "the command fails although its order is stored, so a buyer would order again:";
+    text += &listed("unconfirmed", heading, &swept.unconfirmed);
+    text += &listed("stored late", "the order is stored only after its run:", &swept.stored_late);
+
+    let file = options.accepted.as_ref().map_or(ACCEPTED_FILE.into(), |path| path.to_string_lossy());
+    for (state, name, rest) in [
+        ("to-review", "to review", format!("; if none does harm, --accept adds them to {file}")),
+        ("accepted", "accepted", format!(", in {file}")),
+        ("note", "notes", " that your rules allow; see the report".to_owned()),
+    ] {
+        let count = swept.differences.iter().filter(|group| group.state == state).count() as u64;
+        text.extend((count > 0).then(|| row(name, &(counted(count, "unusual effect") + &rest))));
     }
 
     text += &row("not shown", &swept.outside);
@@ -102,8 +155,10 @@ fn text(say: &Say, swept: &Swept) -> String {
 }
 
 pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
+    let line = args.words.iter().map(|word| quoted(word)).reduce(|line, word| line + " " + &word);
     let options = Options {
-        command: args.command,
+        command: args.command.or(line),
+        workers: args.worker,
         orders: args.orders,
         checks: args.check,
         check_commands: args.check_command,
@@ -112,12 +167,18 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         cases: args.case,
         all: args.all,
         autocommit_conflicts: args.autocommit_conflicts,
+        stale_reads: args.stale_reads,
+        lost_writes: args.lost_writes,
+        accept: args.accept,
+        accepted: args.accepted,
+        late_by: args.late_by.unwrap_or(LATE_BY),
+        wait_limit: args.wait_limit.unwrap_or(WAIT_LIMIT),
         time_limit: args.time_limit,
         command_limit: args.command_limit,
         junit: args.junit,
     };
     let swept = plait_sweep::sweep(&ctx.control(), &options).await?;
 
-    ctx.say.result("sweep", swept.ended.document.clone(), || text(&ctx.say, &swept));
+    ctx.say.result("sweep", swept.ended.document.clone(), || text(&ctx.say, &swept, &options));
     Ok(swept.ended.verdict.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8)))
 }

@@ -1,17 +1,21 @@
 //! The tap for a connection in the protocol of Redis. It passes the commands of a pipeline on one at a time.
 
+mod replica;
+mod subscriptions;
+
+use crate::connection::{Answered, Connection};
 use crate::link::{Ending, Link, Step};
-use crate::request::{Failure, Kind, Outcome};
-use crate::shape::{self, SCRIPTS, is_among};
-use crate::taps::Connection;
+use crate::request::{Kind, Outcome};
+use crate::shape::{self, is_among};
 use plait_wire::resp::{Commands, Extent, Limits, Parser};
 use std::time::Duration;
+use subscriptions::Subscriptions;
 use tokio::net::TcpStream;
 
-/// After these commands the server speaks unasked.
-const LISTENING: &str =
-    "MONITOR PSUBSCRIBE PSYNC PUNSUBSCRIBE SSUBSCRIBE SUBSCRIBE SUNSUBSCRIBE SYNC UNSUBSCRIBE";
-const BLOCKING: &str = "BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZMPOP BZPOPMAX BZPOPMIN XREAD XREADGROUP";
+/// A connection that echoes this word is no part of the application, and is not read any further.
+pub const ASIDE: &str = "plait:aside";
+/// After these commands the server only streams, and the client can't write.
+const STREAMING: &str = "MONITOR PSYNC SYNC";
 /// The beginnings of the keys of Plait's own probe and cron.
 const OWN_KEYS: [&[u8]; 2] = [b"plait:probe:", b"plait:cron"];
 /// An aim looks for its words in so many bytes of each argument.
@@ -19,12 +23,6 @@ const MATCHED_BYTES_MAX: usize = 1 << 10;
 /// The news of a node's end takes time, as on a network. If it comes before phpredis has begun to read, that driver
 /// connects again, and waits for an answer to nothing.
 const CLOSE_AFTER: Duration = Duration::from_millis(20);
-
-/// The answers of a Redis that has become a replica.
-const READ_ONLY: &[u8] = b"-READONLY You can't write against a read only replica.\r\n";
-const ABORTED: &[u8] = b"-EXECABORT Transaction discarded because of previous errors.\r\n";
-const ABORTED_LATE: &[u8] =
-    b"-EXECABORT Transaction discarded because of: READONLY You can't write against a read only replica.\r\n";
 
 const GARBLED: Ending = Ending::Unread(Some("it does not keep to the protocol of Redis"));
 
@@ -43,8 +41,10 @@ struct Tap<'a> {
     parser: Parser,
     extent: Extent,
     multi: Option<Multi>,
-    /// True if the client may have chosen RESP3, in which a subscriber can also write.
-    said_hello: bool,
+    /// True if a command between MULTI and its end publishes.
+    has_published: bool,
+    database: u32,
+    subscriptions: Subscriptions,
 }
 
 fn encode(words: &[&[u8]]) -> Vec<u8> {
@@ -60,6 +60,28 @@ fn outcome(answer: &[u8]) -> Outcome {
     Outcome::Error(
         error.iter().take_while(|byte| byte.is_ascii_uppercase()).map(|byte| char::from(*byte)).collect(),
     )
+}
+
+/// The parts of an answer in their order, without its nesting. Each has its type's byte, and its line or its string.
+fn parts(mut answer: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
+    std::iter::from_fn(move || {
+        let line = answer.split_off(..answer.windows(2).position(|pair| pair == b"\r\n")? + 2)?;
+        let (kind, text) = line[..line.len() - 2].split_first()?;
+        match str::from_utf8(text).ok().and_then(|it| it.parse::<usize>().ok()) {
+            Some(length) if b"$=!".contains(kind) => {
+                Some((*kind, &answer.split_off(..length + 2)?[..length]))
+            }
+            // The NULL of RESP2 is told as that of RESP3.
+            None if *kind == b'$' => Some((b'_', text)),
+            _ => Some((*kind, text)),
+        }
+    })
+}
+
+/// The number of values in an answer that are neither empty nor zero.
+fn yields(answer: &[u8]) -> u64 {
+    parts(answer).filter(|(kind, text)| b"$+:,=(".contains(kind) && !matches!(*text, b"" | b"0")).count()
+        as u64
 }
 
 impl Tap<'_> {
@@ -87,51 +109,59 @@ impl Tap<'_> {
             }
             tokio::select! {
                 came = self.link.await_client() => came?,
-                () = self.connection.refusal_ends() => return Err(Ending::Closed),
+                () = self.connection.is_over() => return Err(Ending::Closed),
             }
         }
     }
 
+    /// Returns the whole answer to a command. Messages that come meanwhile are passed on.
     async fn ask(&mut self, words: &[&[u8]]) -> Step<Vec<u8>> {
         self.link.send_to_node(&encode(words)).await?;
+        let (mut answer, mut confirmations) = (Vec::new(), self.subscriptions.confirmations(words));
         loop {
-            match self.node_frame()? {
-                Some(push) if push[0] == b'>' => self.link.send_to_client(&push).await?,
-                Some(answer) => return Ok(answer),
-                None => self.link.await_node().await?,
+            let Some(frame) = self.node_frame()? else {
+                tokio::select! {
+                    came = self.link.await_node() => came?,
+                    () = self.connection.is_over() => return Err(Ending::Closed),
+                }
+                continue;
+            };
+
+            let is_confirmation = confirmations > 0 && self.subscriptions.confirm(&frame);
+            let is_message = !is_confirmation && self.subscriptions.is_message(&frame);
+            if is_message && answer.is_empty() {
+                self.link.send_to_client(&frame).await?;
+                continue;
+            }
+
+            answer.extend(frame);
+            confirmations -= usize::from(is_confirmation);
+            if !is_message && (!is_confirmation || confirmations == 0) {
+                return Ok(answer);
             }
         }
     }
 
-    /// Gives the answer that a replica would give.
-    async fn ask_as_replica(&mut self, name: &str, kind: Kind, words: &[&[u8]]) -> Step<Vec<u8>> {
-        match (kind, self.multi) {
-            (Kind::Commit, Some(Multi::Spoilt)) => self.ask(&[b"DISCARD"]).await.map(|_| ABORTED.to_vec()),
-            (Kind::Commit, Some(Multi::Writing)) => {
-                self.ask(&[b"DISCARD"]).await.map(|_| ABORTED_LATE.to_vec())
-            }
-            // A replica runs a script until it writes.
-            (Kind::Write, _) if is_among(SCRIPTS, name) => {
-                let answer = self.ask(&[&[format!("{name}_RO").as_bytes()], &words[1..]].concat()).await?;
-                let text = String::from_utf8_lossy(&answer).to_lowercase();
-                let has_written =
-                    text.starts_with('-') && (text.contains("read-only") || text.contains("_ro"));
-
-                Ok(if has_written { READ_ONLY.to_vec() } else { answer })
-            }
-            (Kind::Write, multi) => {
-                self.multi = multi.map(|_| Multi::Spoilt);
-                Ok(READ_ONLY.to_vec())
-            }
-            _ => self.ask(words).await,
-        }
-    }
-
-    /// Takes in the answer to a command. Returns true if the command has made writes permanent.
-    fn learn(&mut self, name: &str, kind: Kind, answer: &[u8]) -> bool {
+    /// Takes in the answer to a command. Returns true if the command has made writes permanent, or has published.
+    fn learn(&mut self, name: &str, kind: Kind, words: &[&[u8]], answer: &[u8]) -> bool {
         let is_done = answer[0] != b'-';
-        let commits =
-            matches!((kind, self.multi), (Kind::Write, None) | (Kind::Commit, Some(Multi::Writing)));
+        let publishes = is_among("PUBLISH SPUBLISH", name);
+        // A script keeps what it has written before an error.
+        let has_run = is_done
+            || is_among(shape::SCRIPTS, name)
+                && !self.connection.is_refusing()
+                && !answer.starts_with(b"-NOSCRIPT");
+        let commits = match self.multi {
+            None => has_run && (kind == Kind::Write || publishes),
+            Some(multi) => {
+                let is_watch_broken = answer.starts_with(b"*-1") || answer[0] == b'_';
+                kind == Kind::Commit
+                    && is_done
+                    && !is_watch_broken
+                    && (multi == Multi::Writing || self.has_published)
+            }
+        };
+
         self.multi = match (kind, self.multi) {
             (Kind::Commit | Kind::Rollback, _) => None,
             _ if name == "RESET" => None,
@@ -141,26 +171,31 @@ impl Tap<'_> {
             }
             (_, multi) => multi,
         };
-        self.said_hello |= name == "HELLO";
-        commits && is_done
-    }
-
-    /// Fails if answers no longer follow commands one by one after this one.
-    async fn check_readable(&mut self, name: &str, words: &[&[u8]]) -> Step<()> {
-        let mutes = name == "CLIENT" && words.get(1).is_some_and(|word| word.eq_ignore_ascii_case(b"REPLY"));
-        if !mutes && !is_among(LISTENING, name) {
-            return Ok(());
+        self.has_published = self.multi.is_some() && (self.has_published || publishes);
+        match (name, words) {
+            ("RESET", _) => (self.database, self.subscriptions) = Default::default(),
+            ("SELECT", [_, number]) if is_done => {
+                self.database = String::from_utf8_lossy(number).parse().unwrap_or(0)
+            }
+            _ => {}
         }
-
-        self.link.send_to_node(&encode(words)).await?;
-        Err(Ending::Unread(match (mutes, self.said_hello) {
-            (true, _) => Some("it uses CLIENT REPLY"),
-            (false, true) => Some("it subscribes in RESP3, and may also write"),
-            (false, false) => None,
-        }))
+        commits
     }
 
-    async fn run(&mut self, words: &[&[u8]]) -> Step<()> {
+    /// Fails if the connection can't or must not be read after this command.
+    async fn check_readable(&mut self, name: &str, words: &[&[u8]]) -> Step<()> {
+        let has =
+            |wanted: &str| words.get(1).is_some_and(|word| word.eq_ignore_ascii_case(wanted.as_bytes()));
+        let why = match name {
+            "CLIENT" if has("REPLY") => Some("it uses CLIENT REPLY"),
+            _ if self.multi.is_some() && name.ends_with("SUBSCRIBE") => Some("it subscribes inside MULTI"),
+            _ if is_among(STREAMING, name) || name == "ECHO" && has(ASIDE) => None,
+            _ => return Ok(()),
+        };
+        self.link.send_to_node(&encode(words)).await.and(Err(Ending::Unread(why)))
+    }
+
+    async fn run(&mut self, words: &[&[u8]], bytes: &[u8]) -> Step<()> {
         let name = String::from_utf8_lossy(words[0]).to_ascii_uppercase();
         self.check_readable(&name, words).await?;
         if words.iter().take(4).any(|word| OWN_KEYS.iter().any(|own| word.starts_with(own))) {
@@ -173,31 +208,37 @@ impl Tap<'_> {
         if kind == Kind::Commit && self.multi != Some(Multi::Writing) {
             request.kind = Kind::Read;
         }
+        request.may_be_refused = request.kind >= Kind::Write;
+        request.may_commit = request.kind == Kind::Commit || kind == Kind::Write && self.multi.is_none();
+        request.database = self.database;
+        self.note_script(&name, words);
+
         let begun =
             words.iter().map(|word| String::from_utf8_lossy(&word[..word.len().min(MATCHED_BYTES_MAX)]));
         let text = begun.collect::<Vec<_>>().join(" ");
 
-        let failure = self.connection.arrive(request, &text, is_among(BLOCKING, &name)).await;
-        let answer = match failure {
-            Some(Failure::RequestLost) => return Err(Ending::Closed),
-            _ if self.connection.is_refusing() => self.ask_as_replica(&name, kind, words).await?,
-            _ => self.ask(words).await?,
+        self.connection.arrive(&mut self.link, request, &text, bytes).await?;
+        let answer = match self.connection.is_refusing() {
+            true => self.ask_as_replica(&name, kind, words).await?,
+            false => self.ask(words).await?,
         };
 
-        let commits = self.learn(&name, kind, &answer);
-        self.connection.answered(outcome(&answer), commits).await;
-        if failure == Some(Failure::AnswerLost) {
-            Err(Ending::Closed)
-        } else {
-            self.link.send_to_client(&answer).await
-        }
+        let answered = Answered {
+            commits: self.learn(&name, kind, words, &answer),
+            outcome: outcome(&answer),
+            yields: yields(&answer),
+            is_open: self.multi.is_some(),
+            bytes: &answer,
+        };
+        self.connection.answered(&mut self.link, answered).await?;
+        self.link.send_to_client(&answer).await
     }
 
     async fn serve(&mut self) -> Step<std::convert::Infallible> {
         loop {
             let (bytes, commands) = self.command().await?;
             let words = commands.arguments.iter().map(|(from, to)| &bytes[*from as usize..*to as usize]);
-            self.run(&words.collect::<Vec<_>>()).await?;
+            self.run(&words.collect::<Vec<_>>(), &bytes).await?;
         }
     }
 }
@@ -205,7 +246,16 @@ impl Tap<'_> {
 /// Carries a new connection to its end.
 pub async fn carry<'a>(connection: Connection<'a>, client: &'a mut TcpStream, node: TcpStream) -> Ending {
     let (link, parser, extent) = (Link::new(client, node, Vec::new()), Parser::default(), Extent::default());
-    let mut tap = Tap { link, connection, parser, extent, multi: None, said_hello: false };
+    let mut tap = Tap {
+        link,
+        connection,
+        parser,
+        extent,
+        multi: None,
+        has_published: false,
+        database: 0,
+        subscriptions: Subscriptions::default(),
+    };
 
     let Err(ending) = tap.serve().await;
     if ending == Ending::Closed {

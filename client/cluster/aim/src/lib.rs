@@ -3,16 +3,23 @@
 //! [`Taps`] is the state that all taps of a cluster share: the faults that wait, and the record of a sweep.
 //! [`sql`] and [`cache`] each carry one connection. docs/guides/sweep.md has the failures, and their causes in production.
 //! Invariant: a tap gives a client only what a failure of the real services can give it.
-//! Invariant: no value and no login enters a record.
+//! Invariant: a tap that can't tell what a request does takes it for a write that commits.
+//! Invariant: no login enters a record, and no value but the names of the cache's keys.
 
 pub mod cache;
+mod connection;
 mod link;
+mod naming;
+mod recorder;
 mod request;
 mod shape;
 pub mod sql;
 mod taps;
 
+pub use connection::{Connection, Origin};
 pub use link::Ending;
-pub use request::{Case, Failure, Kind, Outcome, Request, Service};
+pub use naming::{Naming, orders_in};
+pub use recorder::{Look, Order, Plan, REQUESTS_MAX, Record, Settings};
+pub use request::{Case, Change, Client, Failure, Kind, Outcome, Request, Service};
 pub use shape::plain;
-pub use taps::{Aim, Connection, Fired, Look, Order, REQUESTS_MAX, Record, Taps};
+pub use taps::{Aim, Fired, LATE_BY, Taps};

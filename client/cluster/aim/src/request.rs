@@ -3,18 +3,21 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
+use std::time::Duration;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Service {
+    #[default]
     Sql,
     Cache,
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
     /// It concerns only its connection, as SET or PING does.
+    #[default]
     Setup,
     /// It takes or frees a named lock, or a table's.
     Lock,
@@ -38,11 +41,49 @@ pub enum Failure {
     Race,
     /// The node is really killed after the request. A sweep does not use this.
     Kill,
+    /// The server runs the request and those that were sent behind it, and the client gets none of the answers.
+    PipelineLost,
+    /// The answer is withheld until the client gives up, or a limit passes.
+    AnswerLate,
+    /// Error 1180, although the transaction is committed.
+    AmbiguousCommit,
+    /// Error 1180, and the transaction is rolled back.
+    AmbiguousRollback,
+    /// The server runs the request, and its worker is killed before the answer.
+    Crash,
+    /// The port for readers does not show this commit yet.
+    StaleRead,
+    /// The cache acknowledges this write, and then forgets it in a failover.
+    WriteLost,
+    /// A race, before which the cache forgets the writes of the first run.
+    FailoverRace,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 5] =
-        [Failure::RequestLost, Failure::AnswerLost, Failure::Conflict, Failure::Refused, Failure::Race];
+    pub const SWEPT: [Failure; 13] = [
+        Failure::RequestLost,
+        Failure::AnswerLost,
+        Failure::Conflict,
+        Failure::Refused,
+        Failure::Race,
+        Failure::PipelineLost,
+        Failure::AmbiguousCommit,
+        Failure::AmbiguousRollback,
+        Failure::AnswerLate,
+        Failure::Crash,
+        Failure::StaleRead,
+        Failure::WriteLost,
+        Failure::FailoverRace,
+    ];
+
+    pub fn is_race(self) -> bool {
+        matches!(self, Failure::Race | Failure::FailoverRace)
+    }
+
+    /// True if the tap need not know of it until the server has answered.
+    pub(crate) fn follows_answer(self) -> bool {
+        matches!(self, Failure::AnswerLost | Failure::AnswerLate | Failure::AmbiguousCommit | Failure::Crash)
+    }
 
     pub fn word(self) -> &'static str {
         match self {
@@ -52,38 +93,119 @@ impl Failure {
             Failure::Refused => "refused",
             Failure::Race => "race",
             Failure::Kill => "kill",
+            Failure::PipelineLost => "pipeline-lost",
+            Failure::AnswerLate => "answer-late",
+            Failure::AmbiguousCommit => "ambiguous-commit",
+            Failure::AmbiguousRollback => "ambiguous-rollback",
+            Failure::Crash => "crash",
+            Failure::StaleRead => "stale-read",
+            Failure::WriteLost => "write-lost",
+            Failure::FailoverRace => "failover-race",
         }
     }
 }
 
 /// The server's answer, or the tap's in its place.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
+    #[default]
     Unanswered,
     Done,
     /// With the number or the first word of the error. Its text may have values.
     Error(String),
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// The process that has opened a connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+pub enum Client {
+    /// The sweep's command or its `--settle`.
+    Command,
+    /// A `--worker`, from 1.
+    Worker(u8),
+    #[default]
+    Other,
+}
+
+/// What a write does, as far as its text shows.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub enum Change {
+    /// A repeat changes nothing more.
+    #[default]
+    Sets,
+    /// It adds a row or an element each time.
+    Adds,
+    /// It computes a value from the old one.
+    Accumulates,
+    Schema,
+    /// It runs a routine, a script, or something that the tap does not know.
+    Opaque,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Request {
     pub service: Service,
     /// The number of its connection.
     pub connection: u64,
+    pub client: Client,
+    /// True if it came at the port for readers.
+    pub is_for_reader: bool,
+
     /// Its text without values. A long one is cut.
     pub shape: String,
-    /// A hash of the whole shape, and which request of its run with this shape it is, from 1.
+    /// Its first word, and the part that may vary from run to run: the key of a command, or the shape of a statement.
+    pub verb: String,
+    pub name: String,
+    /// The beginning of its script's SHA-1, or the name of its function.
+    pub script: Option<String>,
+    /// The shape of the first write of the transaction that it ends.
+    pub subject: Option<String>,
+    /// A hash of the whole shape alone. Release 0.2 names its cases by it.
+    pub text_key: u32,
+    /// A hash that also covers its script, its subject and its worker.
+    pub form: u32,
+    /// The same without the parts that were seen to vary, and which request of its run with this key it is, from 1.
     pub key: u32,
     pub nth: u32,
+
     pub kind: Kind,
+    pub change: Change,
+    /// The tables or keys that it writes, and the number of the cache's database.
+    pub targets: Vec<String>,
+    pub database: u32,
     /// True if it belongs to a transaction that has written or locked a row, with this request at the latest.
     pub may_conflict: bool,
+    /// True if a server outside the majority, or a deposed primary, would refuse it.
+    pub may_be_refused: bool,
+    /// True if it will commit rows, unless it fails.
+    pub may_commit: bool,
     /// True if its connection has a named lock, or has locked rows by a read.
     pub holds_lock: bool,
+    /// True if it ends an open transaction, whether or not it also begins one.
+    pub ends_transaction: bool,
+    /// True if it has several statements that commit one by one.
+    pub commits_in_steps: bool,
+    pub is_prepared: bool,
+    /// True if it waits for work, or is also sent when there is none. Only its answer tells whether it belongs to a run.
+    pub is_poll: bool,
+    /// True if it or its work has the name of an order.
+    pub names_order: bool,
+    /// True if that order is one of an earlier case. Such a request gets no failure.
+    pub is_delayed: bool,
+
+    pub outcome: Outcome,
     /// True if it has made writes permanent.
     pub commits: bool,
-    pub outcome: Outcome,
+    /// True if it is a write that has changed something, and was committed.
+    pub is_stored: bool,
+    /// The number of rows or values in its answer, up to a few.
+    pub yields: u8,
+    /// True if the client has sent its next request without waiting for this answer.
+    pub has_follower: bool,
+    /// True if the client has not waited for a late answer.
+    pub has_timed_out: bool,
+    /// The time from the beginning of its run to its answer.
+    pub at: Duration,
     /// The failure that it was given.
     pub failure: Option<Failure>,
     /// True if it came while the first run of a race stood still.
@@ -91,12 +213,9 @@ pub struct Request {
 }
 
 impl Request {
-    /// True if a server outside the majority, or a deposed primary, would refuse it.
-    pub fn may_be_refused(&self) -> bool {
-        match self.service {
-            Service::Sql => self.kind > Kind::Lock,
-            Service::Cache => self.kind >= Kind::Write,
-        }
+    /// It is the same for the requests that an idle application repeats.
+    pub fn habit(&self) -> (u32, u8) {
+        (self.form, self.yields)
     }
 
     pub fn case(&self, failure: Failure) -> Case {

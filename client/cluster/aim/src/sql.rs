@@ -1,18 +1,26 @@
 //! The tap for a connection in MySQL's protocol.
 
+mod lag;
+mod prepared;
+mod session;
+
+pub(crate) use lag::Lag;
+
+use crate::connection::{Answered, Connection};
 use crate::link::{Ending, Link, Step};
-use crate::request::{Failure, Kind, Outcome, Request};
+use crate::request::{Failure, Kind, Outcome, Request, Service};
 use crate::shape;
-use crate::taps::Connection;
-use plait_wire::mysql::flag::{com, status};
+use plait_proto::tls::TlsAcceptor;
+use plait_wire::mysql::flag::{cap, com};
 use plait_wire::mysql::follow::{self, Following, HEADER_BYTES, Terms, Turn};
-use std::collections::BTreeMap;
+use prepared::BULK_EXECUTE;
+use session::Session;
 use tokio::net::TcpStream;
 
-/// MariaDB's command that executes a prepared statement for many rows.
-const BULK_EXECUTE: u8 = 0xfa;
-/// MariaDB's id for the statement that was prepared last.
-const LAST_STATEMENT: u32 = u32::MAX;
+/// The place of a packet's sequence number.
+const SEQUENCE_AT: usize = HEADER_BYTES - 1;
+/// The byte of a login that asks for TLS, and its bit.
+const TLS_FLAG: (usize, u8) = (HEADER_BYTES + 1, (cap::SSL >> 8) as u8);
 /// The commands that a replica sends to get the binary log. Their answer never ends.
 const LOG_DUMPS: [u8; 2] = [0x12, 0x1e];
 /// Answers are passed on in pieces of this size.
@@ -24,8 +32,7 @@ const PROBE_TABLE: &str = "mysql.plait_probe";
 const CONFLICT: (u16, &str) =
     (1213, "40001Deadlock found when trying to get lock; try restarting transaction");
 const NOT_READY: (u16, &str) = (1047, "08S01WSREP has not yet prepared node for application use");
-/// The errors with which a server rolls the whole transaction back.
-const ROLLING_BACK: [u16; 2] = [1020, 1213];
+const AMBIGUOUS: (u16, &str) = (1180, "HY000Got error 6 \"No such device or address\" during COMMIT");
 
 const GARBLED: Ending = Ending::Unread(Some("it does not keep to MySQL's protocol"));
 
@@ -48,62 +55,28 @@ impl Begun {
     }
 }
 
-/// What the tap knows of the session on the server.
-#[derive(Default)]
-struct Session {
-    /// The newest status flags. `None` stands for autocommit, outside a transaction.
-    status: Option<u16>,
-    has_written: bool,
-    has_locked_rows: bool,
-    locks: i32,
-    statements: BTreeMap<u32, String>,
-}
-
-impl Session {
-    fn has(&self, flag: u16) -> bool {
-        self.status.unwrap_or(status::AUTOCOMMIT) & flag != 0
-    }
-
-    fn describe(&self, request: &mut Request) {
-        let is_in_transaction = self.has(status::IN_TRANS) || !self.has(status::AUTOCOMMIT);
-        let has_rows = self.has_written
-            || self.has_locked_rows
-            || matches!(request.kind, Kind::Write | Kind::LockingRead);
-        request.may_conflict = is_in_transaction && has_rows && request.kind != Kind::Rollback;
-        request.holds_lock = self.has_locked_rows || self.locks > 0;
-    }
-
-    /// Takes in the answer to a statement. Returns true if the statement has committed writes.
-    fn learn(&mut self, kind: Kind, locks: i32, answer: &Following) -> bool {
-        self.status = answer.status.or(self.status);
-        if answer.error.is_some_and(|code| ROLLING_BACK.contains(&code)) {
-            self.status = self.status.map(|flags| flags & !status::IN_TRANS);
-        }
-
-        let is_done = answer.error.is_none();
-        self.has_written |= is_done && kind == Kind::Write;
-        self.has_locked_rows |= is_done && kind == Kind::LockingRead;
-        self.locks = (self.locks + if is_done { locks } else { 0 }).max(0);
-        if self.has(status::IN_TRANS) {
-            return false;
-        }
-
-        self.has_locked_rows = false;
-        std::mem::take(&mut self.has_written) && is_done && kind != Kind::Rollback
-    }
-}
-
 struct Tap<'a> {
     link: Link<'a>,
     connection: Connection<'a>,
     session: Session,
     /// The server's packets that the client has not got yet.
     out: Vec<u8>,
+    /// 1 during a login with TLS, in which the client has sent one packet more than the node has got.
+    sequence_shift: u8,
 }
 
 fn packet(sequence: u8, payload: &[u8]) -> Vec<u8> {
     let [a, b, c, _] = (payload.len() as u32).to_le_bytes();
     [&[a, b, c, sequence], payload].concat()
+}
+
+fn query(sql: &str) -> Vec<u8> {
+    packet(0, &[&[com::QUERY], sql.as_bytes()].concat())
+}
+
+/// The packet that answers a command with an error.
+fn error(command: &[u8], (code, text): (u16, &str)) -> Vec<u8> {
+    packet(next_sequence(command), &[&[0xff], &code.to_le_bytes()[..], b"#", text.as_bytes()].concat())
 }
 
 /// The sequence number of the answer to a command, which may have several parts.
@@ -120,7 +93,7 @@ impl Tap<'_> {
             }
             tokio::select! {
                 came = self.link.await_client() => came?,
-                () = self.connection.refusal_ends() => return Err(Ending::Closed),
+                () = self.connection.is_over() => return Err(Ending::Closed),
             }
 
             // A server speaks unasked only to say why it closes the connection.
@@ -145,14 +118,16 @@ impl Tap<'_> {
     /// Passes the client's next packet on, and returns the length of its payload.
     async fn pass_packet(&mut self) -> Step<usize> {
         let bytes = self.client_packet().await?;
-        let packet = self.link.from_client.take(bytes);
+        let mut packet = self.link.from_client.take(bytes);
+        packet[SEQUENCE_AT] = packet[SEQUENCE_AT].wrapping_sub(self.sequence_shift);
         self.link.send_to_node(&packet).await.map(|()| bytes - HEADER_BYTES)
     }
 
     /// Reads a whole answer. Its last packets stay in `out`. If it `is_lost`, the client gets no earlier ones either.
     async fn follow(&mut self, mut answer: Following, is_lost: bool) -> Step<Following> {
         loop {
-            let packet = self.node_packet().await?;
+            let mut packet = self.node_packet().await?;
+            packet[SEQUENCE_AT] = packet[SEQUENCE_AT].wrapping_add(self.sequence_shift);
             self.out.extend_from_slice(&packet);
             match answer.read(&packet[HEADER_BYTES..]) {
                 Some(Turn::Over) => return Ok(answer),
@@ -168,58 +143,97 @@ impl Tap<'_> {
         }
     }
 
-    /// Runs a statement of the tap's own, whose answer the client does not get.
-    async fn run_own(&mut self, terms: Terms, sql: &str) -> Step<Following> {
-        let before = std::mem::take(&mut self.out);
-        self.link.send_to_node(&packet(0, &[&[com::QUERY], sql.as_bytes()].concat())).await?;
-        let answer =
-            self.follow(Following::answer_to(com::QUERY, terms).expect("a query has one"), true).await;
-        self.out = before;
-        answer
+    /// Sends a command that has an answer, and reads that.
+    async fn ask(&mut self, terms: Terms, command: &[u8], is_lost: bool) -> Step<Following> {
+        self.link.send_to_node(command).await?;
+        self.follow(Following::answer_to(command[HEADER_BYTES], terms).ok_or(GARBLED)?, is_lost).await
     }
 
-    /// Finishes a login or a reset, and passes its answer on.
+    /// Runs a command of the tap's own, whose answer the client does not get.
+    async fn run_own(&mut self, terms: Terms, command: &[u8]) -> Step<(Following, Vec<u8>)> {
+        let before = std::mem::take(&mut self.out);
+        let answer = self.ask(terms, command, false).await?;
+        Ok((answer, std::mem::replace(&mut self.out, before)))
+    }
+
+    /// Finishes a login or a reset.
     async fn begin_session(&mut self, terms: Terms, answer: &Following) -> Step<()> {
         if answer.error.is_none() {
-            self.session = Session { status: answer.status, ..Session::default() };
-            if let Some(setup) = self.connection.setup() {
+            self.session = Session::new(answer.status);
+            if let Some(setup) = self.connection.taps.in_sweep(|sweep| query(&sweep.settings.setup)) {
                 self.run_own(terms, &setup).await?;
             }
         }
-        self.flush().await
+        Ok(())
     }
 
-    async fn log_in(&mut self) -> Step<Terms> {
+    /// Ends the client's TLS here, if it asks for that. The node then gets a login without it.
+    async fn accept_tls(&mut self, acceptor: &TlsAcceptor) -> Step<()> {
+        let (bytes, (at, bit)) = (self.client_packet().await?, TLS_FLAG);
+        if self.link.from_client.rest().get(at).is_none_or(|flags| flags & bit == 0) {
+            return Ok(());
+        }
+
+        self.link.from_client.take(bytes);
+        self.link.secure(acceptor).await?;
+        self.client_packet().await?;
+        *self.link.from_client.rest().get_mut(at).ok_or(Ending::Closed)? &= !bit;
+        self.sequence_shift = 1;
+        Ok(())
+    }
+
+    async fn log_in(&mut self, tls: Option<TlsAcceptor>) -> Step<Terms> {
         self.out = self.node_packet().await?;
-        follow::offer_plain(&mut self.out[HEADER_BYTES..]);
+        follow::offer_readable(&mut self.out[HEADER_BYTES..], tls.is_some());
         self.flush().await?;
+        if let Some(acceptor) = &tls {
+            self.accept_tls(acceptor).await?;
+        }
 
         self.client_packet().await?;
-        let terms = Terms::of_login(&self.link.from_client.rest()[HEADER_BYTES..]);
-        let terms = terms.ok_or(Ending::Unread(Some("it uses TLS or compression")))?;
+        let login = &self.link.from_client.rest()[HEADER_BYTES..];
+        let terms = Terms::of_login(login).ok_or(Ending::Unread(Some("it insists on TLS or compression")))?;
+        if self.connection.origin.is_for_reader {
+            self.connection.taps.lag.note_login(login);
+        }
         self.pass_packet().await?;
 
         let answer = self.follow(Following::login(terms), false).await?;
-        self.begin_session(terms, &answer).await.map(|()| terms)
+        self.sequence_shift = 0;
+        self.begin_session(terms, &answer).await?;
+        self.flush().await.map(|()| terms)
     }
 
-    /// The statement that a command runs. `None` if it runs none, or one of Plait's own.
-    fn statement(&self, code: u8, body: &[u8]) -> Option<String> {
-        let text = match code {
-            com::QUERY => String::from_utf8_lossy(body).into_owned(),
-            com::STMT_EXECUTE | BULK_EXECUTE => {
-                self.session.statements.get(&u32::from_le_bytes(*body.first_chunk()?))?.clone()
-            }
+    /// A command as a request, with the number of locks that it takes, and its text.
+    /// `None` if it can have no failure of its own, or is Plait's.
+    fn request(&self, command: &[u8]) -> Option<(Request, i32, String)> {
+        let without_text = |name: &str, may_be_refused| {
+            Some((
+                Request { may_be_refused, ..shape::request(Service::Sql, name, Kind::Setup) },
+                0,
+                name.to_owned(),
+            ))
+        };
+        let text = match command[HEADER_BYTES] {
+            com::QUERY => String::from_utf8_lossy(&command[HEADER_BYTES + 1..]).into_owned(),
+            com::STMT_EXECUTE | BULK_EXECUTE => self.session.prepared.text(command)?.to_owned(),
+            com::PING => return without_text("(ping)", false),
+            com::RESET_CONNECTION => return without_text("(reset)", true),
             _ => return None,
         };
-        (!text.contains(PROBE_TABLE)).then_some(text)
+
+        let is_function =
+            |name: &str| self.connection.taps.in_sweep(|it| it.naming.functions.contains(name)) == Some(true);
+        let (mut request, locks) = shape::of_statement(&text, &is_function);
+        request.is_prepared = command[HEADER_BYTES] != com::QUERY;
+        (!text.contains(PROBE_TABLE)).then_some((request, locks, text))
     }
 
     async fn pass_command(&mut self, terms: Terms, command: &[u8]) -> Step<()> {
-        let (code, body) = (command[HEADER_BYTES], &command[HEADER_BYTES + 1..]);
+        let code = command[HEADER_BYTES];
         self.link.send_to_node(command).await?;
-        if let (com::STMT_CLOSE, Some(id)) = (code, body.first_chunk()) {
-            self.session.statements.remove(&u32::from_le_bytes(*id));
+        if code == com::STMT_CLOSE {
+            self.session.prepared.close(command);
         }
         if LOG_DUMPS.contains(&code) {
             return Err(Ending::Unread(None));
@@ -227,53 +241,72 @@ impl Tap<'_> {
 
         let Some(answer) = Following::answer_to(code, terms) else { return Ok(()) };
         let answer = self.follow(answer, false).await?;
-        for id in answer.statement.into_iter().flat_map(|id| [id, LAST_STATEMENT]) {
-            self.session.statements.insert(id, String::from_utf8_lossy(body).into_owned());
+        self.session.prepared.add(command, &answer);
+        if code == com::CHANGE_USER {
+            self.begin_session(terms, &answer).await?;
         }
-        match code {
-            com::CHANGE_USER | com::RESET_CONNECTION => self.begin_session(terms, &answer).await,
-            _ => self.flush().await,
-        }
+        self.flush().await
     }
 
-    /// Rolls the transaction back, and answers the command with an error.
-    async fn refuse(&mut self, terms: Terms, command: &[u8], (code, text): (u16, &str)) -> Step<()> {
-        let answer = self.run_own(terms, "ROLLBACK").await?;
-        self.session.learn(Kind::Rollback, 0, &answer);
-        self.connection.answered(Outcome::Error(code.to_string()), false).await;
+    /// Answers a command with an error in the server's place. Only a refusal leaves the transaction open.
+    async fn refuse(&mut self, terms: Terms, command: &[u8], refusal: (u16, &str)) -> Step<()> {
+        if let Some(reset) = prepared::reset(command) {
+            self.run_own(terms, &reset).await?;
+        }
+        if refusal != NOT_READY {
+            let (answer, _) = self.run_own(terms, &query("ROLLBACK")).await?;
+            self.session.learn(&Request { kind: Kind::Rollback, ..Request::default() }, 0, &answer);
+        }
 
-        let payload = [&[0xff], &code.to_le_bytes()[..], b"#", text.as_bytes()].concat();
-        self.link.send_to_client(&packet(next_sequence(command), &payload)).await
+        let outcome = Outcome::Error(refusal.0.to_string());
+        self.connection.answered(&mut self.link, Answered { outcome, ..Answered::default() }).await?;
+        self.link.send_to_client(&error(command, refusal)).await
     }
 
-    async fn run_statement(&mut self, terms: Terms, command: &[u8], text: &str) -> Step<()> {
-        let (mut request, locks) = shape::of_statement(text);
+    async fn run(&mut self, terms: Terms, command: Vec<u8>) -> Step<()> {
+        let Some((mut request, locks, text)) = self.request(&command) else {
+            return self.pass_command(terms, &command).await;
+        };
+        let command = self.session.prepared.with_types(command);
         self.session.describe(&mut request);
-        let (kind, may_be_refused) = (request.kind, request.may_be_refused());
 
-        let failure = self.connection.arrive(request, text, false).await;
+        let failure = self.connection.arrive(&mut self.link, request.clone(), &text, &command).await?;
         match failure {
-            Some(Failure::RequestLost) => return Err(Ending::Closed),
-            Some(Failure::Conflict) => return self.refuse(terms, command, CONFLICT).await,
-            _ if may_be_refused && self.connection.is_refusing() => {
-                return self.refuse(terms, command, NOT_READY).await;
+            Some(Failure::Conflict) => return self.refuse(terms, &command, CONFLICT).await,
+            Some(Failure::AmbiguousRollback) => return self.refuse(terms, &command, AMBIGUOUS).await,
+            Some(Failure::StaleRead) => self.begin_lag().await,
+            _ if request.may_be_refused && self.connection.is_refusing() => {
+                return self.refuse(terms, &command, NOT_READY).await;
             }
-            _ => self.link.send_to_node(command).await?,
+            _ => {}
         }
 
-        let is_lost = failure == Some(Failure::AnswerLost);
-        let answer =
-            self.follow(Following::answer_to(com::QUERY, terms).expect("a query has one"), is_lost).await?;
-        let commits = self.session.learn(kind, locks, &answer);
-        let outcome = answer.error.map_or(Outcome::Done, |code| Outcome::Error(code.to_string()));
-        self.connection.answered(outcome, commits).await;
-        if is_lost { Err(Ending::Closed) } else { self.flush().await }
+        let is_lost = matches!(failure, Some(Failure::AnswerLost | Failure::AmbiguousCommit));
+        let answer = match self.read_stale(terms, &command, &request, &text).await? {
+            Some(answer) => answer,
+            None => self.ask(terms, &command, is_lost).await?,
+        };
+        let answered = self.session.learn(&request, locks, &answer);
+        if command[HEADER_BYTES] == com::RESET_CONNECTION {
+            self.begin_session(terms, &answer).await?;
+        }
+
+        let failure =
+            self.connection.answered(&mut self.link, Answered { bytes: &self.out, ..answered }).await?;
+        if failure == Some(Failure::AmbiguousCommit) {
+            self.out = error(&command, AMBIGUOUS);
+        }
+        self.flush().await
     }
 
-    async fn serve(&mut self, terms: Option<Terms>) -> Step<std::convert::Infallible> {
+    async fn serve(
+        &mut self,
+        terms: Option<Terms>,
+        tls: Option<TlsAcceptor>,
+    ) -> Step<std::convert::Infallible> {
         let terms = match terms {
             Some(terms) => terms,
-            None => self.log_in().await?,
+            None => self.log_in(tls).await?,
         };
         loop {
             let bytes = self.client_packet().await?;
@@ -282,10 +315,7 @@ impl Tap<'_> {
             }
 
             let command = self.link.from_client.take(bytes);
-            match self.statement(command[HEADER_BYTES], &command[HEADER_BYTES + 1..]) {
-                Some(text) => self.run_statement(terms, &command, &text).await?,
-                None => self.pass_command(terms, &command).await?,
-            }
+            self.run(terms, command).await?;
         }
     }
 }
@@ -296,14 +326,13 @@ pub async fn carry<'a>(
     client: &'a mut TcpStream,
     node: TcpStream,
     begun: Option<Begun>,
+    tls: Option<TlsAcceptor>,
 ) -> Ending {
     let (terms, first) = begun.map(|begun| (begun.terms, begun.bytes)).unzip();
     let link = Link::new(client, node, first.unwrap_or_default());
-    // A session that has begun may be in a transaction. Its next answer will show that.
-    let session = Session { status: Some(status::IN_TRANS), has_written: true, ..Session::default() };
-    let mut tap = Tap { link, connection, session, out: Vec::new() };
+    let mut tap = Tap { link, connection, session: Session::unknown(), out: Vec::new(), sequence_shift: 0 };
 
-    let Err(ending) = tap.serve(terms).await;
+    let Err(ending) = tap.serve(terms, tls).await;
     if ending == Ending::Closed {
         tap.link.leave_node().await;
     }

@@ -9,6 +9,7 @@ mod redis;
 mod resp;
 mod session;
 
+pub use resp::open as open_cache;
 pub use session::SqlSession;
 
 use crate::cluster::Cluster;

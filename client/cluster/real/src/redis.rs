@@ -1,5 +1,6 @@
 //! The keepers of one Redis server and of its Sentinel.
 
+mod announce;
 pub(crate) mod config;
 pub(crate) mod door;
 
@@ -123,7 +124,7 @@ pub async fn fail_over(place: &Place, slot: Slot) -> Res<()> {
 
 pub(crate) async fn keep_sentinel(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> Res<()> {
     let (Keeper { place, slot, dir, .. }, path) = (&*keeper, keeper.dir.join("sentinel.conf"));
-    keeper::pass_on(ports, address(*slot, keeper.block.port(&SENTINEL, *slot)));
+    announce::pass_on(&keeper, ports, address(*slot, keeper.block.port(&SENTINEL, *slot)));
     home::make_dir(dir)?;
     home::replace(&path, &node(&keeper).sentinel(&users_file(place, "sentinel.conf")?, &text_of(&path)))?;
     let mut command = keeper.command(&tools::find("redis-server")?)?;

@@ -60,6 +60,11 @@ impl Block {
         self.front(&doors::SQL_FRONT)
     }
 
+    /// The SQL front door's second port, for clients that only read.
+    pub fn reader(self) -> u16 {
+        self.0 + doors::SQL_READER_OFFSET
+    }
+
     /// Port of the console. A cluster also runs if this port is taken.
     pub fn console(self) -> u16 {
         self.0
@@ -122,6 +127,7 @@ impl Block {
             .into_iter()
             .find(|(.., port)| taken(*port))
             .map(|(door, slot, port)| (name(door, slot), port))
+            .or_else(|| taken(self.reader()).then(|| (name(&doors::SQL_FRONT, None), self.reader())))
     }
 
     /// Takes this block if it is free. The listener is on a port that no door has, and keeps other searches away until

@@ -3,6 +3,7 @@
 //! A pid alone is not enough, because the kernel may give it to another process later. Together with the start time
 //! (field 22 of /proc/PID/stat, in clock ticks since boot) and the id of the boot, it identifies one process for ever.
 
+pub mod mark;
 pub mod tree;
 
 use rustix::process::{Pid, PidfdFlags, Signal};
@@ -187,28 +188,6 @@ pub fn with_arguments(program: &str, flag: &str, path: &Path) -> Vec<Process> {
             && words.windows(2).any(|pair| pair == [flag.as_bytes(), path.as_os_str().as_bytes()])
     };
     pids.filter(runs).filter_map(Process::now).filter(Process::alive).collect()
-}
-
-/// Finds the other processes that were started with this variable, given as `NAME=VALUE`.
-fn with_variable(variable: &[u8]) -> Vec<Process> {
-    let pids = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    let has_it = |pid: &u32| {
-        let all = std::fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-        *pid != std::process::id() && all.split(|byte| *byte == 0).any(|one| one == variable)
-    };
-    pids.filter(has_it).filter_map(Process::now).collect()
-}
-
-/// Kills the other processes that were started with this variable, also those that they start meanwhile.
-pub fn kill_marked(name: &str, value: &Path) {
-    let variable = [name.as_bytes(), b"=", value.as_os_str().as_bytes()].concat();
-    while let left @ [_, ..] = &with_variable(&variable)[..] {
-        left.iter().for_each(|process| _ = process.signal(Signal::KILL));
-        if !left.iter().all(|process| process.wait(Duration::from_secs(5))) {
-            return;
-        }
-    }
 }
 
 fn ticks(n: u64) -> Duration {

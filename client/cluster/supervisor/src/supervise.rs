@@ -344,8 +344,8 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     }
     let (end, mut ended) = tokio::sync::mpsc::channel::<&'static str>(4);
     spawn_local(server::run(supervisor.clone(), socket, end.clone()));
-    for (passage, listener) in doors {
-        spawn_local(door::run(supervisor.clone(), passage, listener));
+    for (passage, listeners) in doors {
+        spawn_local(door::run(supervisor.clone(), passage, listeners));
     }
     for slot in Slot::ALL {
         if place.is_attached() {

@@ -159,7 +159,8 @@ impl Layout {
     /// The SQL address for the readers on a node or a web node.
     pub fn reader(&self, machine: Machine) -> SocketAddr {
         match self.readers().next() {
-            Some(_) if !self.doors_file().exists() => self.at(machine.gateway(), port::READERS),
+            Some(_) if self.doors_file().exists() => plait_control::ports::local(self.block.reader()),
+            Some(_) => self.at(machine.gateway(), port::READERS),
             _ => plait_control::ports::local(self.writer(machine.node())),
         }
     }

@@ -1,117 +1,383 @@
-//! Runs the command without a fault until its caches are warm, and keeps the requests that it then sends.
+//! Runs the command without a fault until its caches are warm, and keeps what it then sends and changes.
 
-use crate::runs::{Pace, Ran, Runner};
+use crate::data::{Copies, Reading, Store};
+use crate::effect::{Measure, Usual, code};
+use crate::idle::never_rests;
+use crate::judge::Damage;
+use crate::runs::{Ran, Runner};
 use crate::shell::Exit;
-use plait_control::aim::{Kind, Order, REQUESTS_MAX, Request};
+use crate::stage::QUIET;
+use crate::strays::has_effect;
+use plait_control::aim::{Change, Client, Kind, Outcome, REQUESTS_MAX, Request, Service};
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::text;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The doors must have no request for this time before the first run.
-const LISTEN: Duration = Duration::from_millis(300);
-/// Largest number of runs that are spent on finding two with the same requests.
-const RUNS_MAX: usize = 8;
+/// So many runs in a row must send the same requests. The first run of a sweep is never among them.
+const RUNS_ALIKE: usize = 3;
+const RUNS_MAX: usize = 9;
 const EXCUSES_MAX: usize = 32;
+/// A command can be repeated without `--before` if that works so often. A case may use up as much as two runs.
+const REPEATS: usize = 3;
+/// A request that comes after such a pause, when the command has ended, is the work of another process or thread.
+const LATER: Duration = Duration::from_millis(50);
+/// A worker is given so long to react to a failure.
+const REACTION: Duration = Duration::from_millis(400);
+const SHORT_WAIT_MIN: Duration = Duration::from_secs(2);
 
+#[derive(Default)]
 pub(crate) struct Baseline {
     /// The requests of the last run.
     pub requests: Vec<Request>,
-    /// The shape and the occurrence of each request of the run before it.
-    earlier: BTreeSet<(u32, u32)>,
-    /// The time of the command.
+    /// The key and the occurrence of those that each run has sent.
+    steady: BTreeSet<(u32, u32)>,
+    pub usual: Usual,
+    /// The time of the command, and that to the end of all its work.
     pub took: Duration,
-    /// The ports of nodes that the application uses past the front doors.
-    pub bypassed: Vec<String>,
+    pub span: Duration,
+    /// The shortest [`Ran::silence`].
+    pub silence: Duration,
+    /// The pauses that end a run.
+    pub quiet: Duration,
+    pub quiet_after_fault: Duration,
+    /// The wait for work that is missing, if the full wait can come later or is needless.
+    pub short_wait: Duration,
+    /// True if work may be done after the command has ended.
+    pub works_later: bool,
+    /// True if `--settle` itself writes.
+    pub settle_works: bool,
+    /// True if the command works again without `--before`.
+    pub is_repeatable: bool,
+    /// The number of writes that only the first runs have sent.
+    pub warming_writes: usize,
+    /// What these runs have shown that the sweep can't see.
+    pub doubts: Vec<String>,
+}
+
+/// A run without a fault, with the data before and after it.
+struct Sample {
+    ran: Ran,
+    before: Reading,
+    after: Reading,
 }
 
 fn names<'a>(requests: impl IntoIterator<Item = &'a Request>) -> BTreeSet<(u32, u32)> {
     requests.into_iter().map(|request| (request.key, request.nth)).collect()
 }
 
-impl Baseline {
-    /// True if both runs have sent this request.
-    pub fn is_steady(&self, request: &Request) -> bool {
-        self.earlier.contains(&(request.key, request.nth))
-    }
-
-    /// True if a run without a fault sends this request too.
-    pub fn has(&self, request: &Request) -> bool {
-        self.requests.iter().any(|usual| (usual.key, usual.nth) == (request.key, request.nth))
-    }
+/// The longest pause before a request that has come after the command and `--settle`.
+fn longest_pause(ran: &Ran, counts: impl Fn(&Request) -> bool) -> Duration {
+    let times = ran
+        .requests
+        .iter()
+        .filter(|it| it.kind != Kind::Setup && counts(it))
+        .map(|it| it.at.max(ran.settled));
+    let times: BTreeSet<Duration> = times.chain([ran.settled]).collect();
+    times.iter().zip(times.iter().skip(1)).map(|(from, to)| *to - *from).max().unwrap_or_default()
 }
 
-/// The error for requests that the command has not sent. `None` if there are only such as keep a connection alive.
-fn other_traffic(requests: &[Request]) -> Option<Fail> {
-    let request = requests.iter().rfind(|request| request.kind != Kind::Setup)?;
-    let why =
-        format!("`{}` came while no command ran; a sweep would take it for the command's", request.shape);
-    Some(
-        Fail::state("another client uses the front doors", why)
-            .next("stop that client; run work in the background with --settle")
-            .next("or give the sweep a cluster of its own, with `plait run`"),
-    )
+impl Baseline {
+    /// False during the first runs.
+    pub fn is_known(&self) -> bool {
+        !self.span.is_zero()
+    }
+
+    /// True if each run has sent this request.
+    pub fn is_steady(&self, request: &Request) -> bool {
+        self.steady.contains(&(request.key, request.nth))
+    }
+
+    /// True if `--settle` has sent this request.
+    pub fn is_of_settle(&self, request: &Request) -> bool {
+        request.at > self.took && request.client == Client::Command
+    }
 }
 
 /// Fails unless a run without a fault has placed exactly its order.
 fn check(ctx: &Context, ran: &Ran) -> Res<()> {
-    if ran.record.requests.len() >= REQUESTS_MAX {
+    if ran.requests.len() >= REQUESTS_MAX {
         let why = format!("a sweep takes fewer than {} for one order", text::count(REQUESTS_MAX as u64));
         return Err(Fail::usage("the command sends too many requests", why)
             .next("move what prepares the data to --before"));
     }
-    if let Some(failure) = ran.exits[0].failure() {
-        return Err(Fail::state("the command fails without any fault", format!("it {failure}")).next(
-            format!("make it work first, with $PLAIT_ORDER and the variables of: {}", ctx.command("env")),
-        ));
+    if let Some(failure) = ran.orders[0].exit.failure() {
+        let fail = Fail::state("the command fails without any fault", format!("it {failure}"));
+        return Err(fail
+            .next(format!(
+                "make it work first, with $PLAIT_ORDER and the variables of: {}",
+                ctx.command("env")
+            ))
+            .next("if it works only once, reset its data with --before"));
     }
-    if let Some(fail) = other_traffic(&ran.record.requests).filter(|_| !ran.is_quiet) {
-        return Err(fail);
+    if let Some(request) = ran.requests.iter().rfind(|it| !ran.is_quiet && it.kind != Kind::Setup) {
+        return Err(never_rests(request));
     }
     ran.harm.as_ref().map_or(Ok(()), |harm| {
-        Err(Fail::state("the data is wrong without any fault", harm.clause())
+        Err(Fail::state("the data is wrong without any fault", &harm.clause)
             .next("--orders must return one row for each order, with the value of $PLAIT_ORDER in it")
-            .next("each check must hold after an order"))
+            .next("each check must hold after an order")
+            .next("if a worker stores the order, give it as --worker or --settle"))
     })
 }
 
-/// True if the last two runs have sent the same requests, or if more runs are not worth their time.
-fn are_enough(runs: &[Ran]) -> bool {
-    let [.., earlier, last] = runs else { return false };
-    let of_data = |ran: &Ran| names(ran.record.requests.iter().filter(|request| request.kind != Kind::Setup));
-    runs.len() == RUNS_MAX || of_data(earlier) == of_data(last)
+fn are_alike(samples: &[Sample]) -> bool {
+    let of_data = |it: &Sample| names(it.ran.requests.iter().filter(|request| request.kind != Kind::Setup));
+    samples[1..]
+        .last_chunk::<RUNS_ALIKE>()
+        .is_some_and(|last| last.iter().all(|it| of_data(it) == of_data(&last[0])))
 }
 
-pub(crate) async fn record(runner: &mut Runner<'_>, step: &Step<'_>) -> Res<Baseline> {
-    let ctx = runner.ctx;
-    // Each connection of a pool that the sweep has closed may fail one run.
-    let mut excuses = runner.doors.order(Order::Look).await?.closed.min(EXCUSES_MAX);
-    tokio::time::sleep(LISTEN).await;
-    other_traffic(&runner.doors.take().await?.requests).map_or(Ok(()), Err)?;
-
-    let mut runs: Vec<Ran> = Vec::new();
-    while !are_enough(&runs) {
-        step.now(&format!("run {}", runs.len() + 1));
-        let ran = runner.run(None, Pace::default()).await?.map_err(|broken| {
-            Fail::state("a check fails before any order", broken.clause())
-                .next("correct it, or prepare the data with --before")
-        })?;
-
-        if matches!(ran.exits[0], Exit::Failed(_)) && ran.is_quiet && excuses > 0 {
-            excuses -= 1;
-            continue;
+impl Runner<'_> {
+    async fn sample(&mut self, is_first: bool) -> Res<Sample> {
+        let orders = self.new_orders(1);
+        self.prepare(&orders).await?;
+        if let Some(broken) = self.broken(orders[0]).await? {
+            return Err(Fail::state("a check fails before any order", broken.clause)
+                .next("correct it, or prepare the data with --before"));
         }
-        check(ctx, &ran)?;
-        runs.push(ran);
+        if is_first {
+            self.gauge.survey().await?;
+        }
+        self.naming.functions = self.gauge.sql.functions().await?;
+        self.teach().await?;
+
+        let (mut ran, before) = self.perform(&orders, None).await?;
+        if ran.successes() > 0 && (is_first || self.baseline.works_later) {
+            self.watch_tail(&mut ran, is_first).await?;
+        }
+        if is_first {
+            self.gauge.survey().await?;
+        }
+        ran.is_quiet = self.stage.await_quiet(QUIET).await?;
+        ran.requests = self.stage.proxy.read().await?.requests;
+
+        self.judge(&mut ran, &before).await?;
+        let limit = if self.has_company().await? { self.options.wait_limit } else { Duration::ZERO };
+        while ran.harm.as_ref().is_some_and(|harm| harm.damage != Damage::Doubled)
+            && self.wait_on(&mut ran, limit).await?
+        {
+            self.judge(&mut ran, &before).await?;
+        }
+
+        if is_first && self.has_leftovers() {
+            self.baseline.doubts.push(
+                "the command leaves a process running, which is killed; give that as --worker".to_owned(),
+            );
+        }
+        self.baseline.works_later |=
+            longest_pause(&ran, |_| true) > LATER || ran.requests.iter().any(|it| it.is_poll);
+        self.close(&ran).await?;
+        self.stage.workers.iter().try_for_each(|worker| worker.check())?;
+        Ok(Sample { ran, before, after: self.gauge.now.clone() })
     }
 
-    let (Some(last), Some(earlier)) = (runs.pop(), runs.pop()) else { unreachable!("two have run") };
-    step.gives(&text::counted(last.record.requests.len() as u64, "request"));
-    Ok(Baseline {
-        earlier: names(&earlier.record.requests),
-        requests: last.record.requests,
-        took: last.took,
-        bypassed: last.bypassed.intersection(&earlier.bypassed).cloned().collect(),
-    })
+    async fn samples(&mut self, step: &Step<'_>) -> Res<Vec<Sample>> {
+        // Each connection of a pool that the sweep has closed may fail one run.
+        let mut excuses = self.stage.proxy.look().await?.closed.min(EXCUSES_MAX);
+        let mut samples: Vec<Sample> = Vec::new();
+        loop {
+            step.now(&format!("run {}", samples.len() + 1));
+            let sample = self.sample(samples.is_empty()).await?;
+            if matches!(sample.ran.orders[0].exit, Exit::Failed(_)) && sample.ran.is_quiet && excuses > 0 {
+                excuses -= 1;
+                continue;
+            }
+            check(self.ctx, &sample.ran)?;
+            samples.push(sample);
+
+            // A new pattern may change the keys, so one more run must show them.
+            let runs: Vec<&[Request]> = samples.iter().map(|it| &it.ran.requests[..]).collect();
+            if samples.len() == RUNS_MAX || !self.naming.learn(&runs) && are_alike(&samples) {
+                return Ok(samples);
+            }
+        }
+    }
+
+    /// Keeps the requests that each of these runs has sent. Their other writes get no case.
+    fn learn_requests(&mut self, runs: &[&Ran], earlier: &[Sample]) {
+        let (baseline, last) = (&mut self.baseline, runs[runs.len() - 1]);
+        let all = || runs.iter().flat_map(|ran| &ran.requests);
+        baseline.steady =
+            runs.iter().fold(names(&last.requests), |steady, ran| &steady & &names(&ran.requests));
+
+        let followed = names(all().filter(|it| it.has_follower));
+        baseline.requests = last.requests.clone();
+        baseline.requests.retain(|it| it.outcome != Outcome::Error("NOSCRIPT".to_owned()));
+        baseline.requests.iter_mut().for_each(|it| it.has_follower = followed.contains(&(it.key, it.nth)));
+
+        self.strays.allow(all().filter(|it| baseline.is_steady(it)));
+        for write in all().filter(|it| has_effect(it) && !baseline.is_steady(it)) {
+            let is_further_poll =
+                (write.is_poll || write.yields == 0) && baseline.steady.contains(&(write.key, 1));
+            if !is_further_poll {
+                self.strays.add(write);
+            }
+        }
+
+        let is_warming = |write: &&Request| {
+            has_effect(write)
+                && all()
+                    .all(|it| it.verb != write.verb || it.key != write.key && write.service == Service::Sql)
+        };
+        baseline.warming_writes =
+            names(earlier.iter().flat_map(|it| &it.ran.requests).filter(is_warming)).len();
+    }
+
+    fn learn_times(&mut self, runs: &[&Ran]) {
+        let (baseline, last) = (&mut self.baseline, runs[runs.len() - 1]);
+        let pause =
+            runs.iter().map(|ran| longest_pause(ran, |it| baseline.is_steady(it))).max().unwrap_or_default();
+        let end = last.requests.iter().filter(|it| baseline.is_steady(it)).map(|it| it.at).max();
+        (baseline.took, baseline.span) = (last.took, end.unwrap_or_default().max(last.settled));
+        baseline.silence = runs.iter().map(|ran| ran.silence()).min().unwrap_or_default();
+
+        baseline.settle_works = self.options.settle.is_some()
+            && last.requests.iter().any(|it| it.commits && baseline.is_of_settle(it));
+        let is_worked_later =
+            |it: &Request| it.commits && it.at > last.took + LATER && !baseline.is_of_settle(it);
+        let has_workers = baseline.works_later
+            || !self.stage.workers.is_empty()
+            || last.requests.iter().any(is_worked_later);
+        baseline.works_later = has_workers || baseline.settle_works;
+
+        baseline.quiet = if has_workers { LATER } else { QUIET + pause };
+        baseline.quiet_after_fault = if has_workers { REACTION + pause * 3 / 2 } else { baseline.quiet };
+        baseline.short_wait = SHORT_WAIT_MIN + 2 * baseline.span.max(pause);
+    }
+
+    fn learn_effect(&mut self, samples: &[Sample], restless: BTreeSet<Measure>) {
+        let copies = |it: &Sample| match self.subject.orders {
+            Some(_) => it.ran.orders[0].copies.clone(),
+            None => it.after.copies(&self.naming).remove(&it.ran.orders[0].number).unwrap_or_default(),
+        };
+        let runs: Vec<_> = samples
+            .iter()
+            .map(|it| (it.after.effect_since(&it.before, &self.naming), copies(it), &it.ran.requests[..]))
+            .collect();
+        self.baseline.usual = Usual::of(&runs, restless);
+        self.gauge.narrow(&self.baseline.usual.effect);
+    }
+
+    /// Notes the ways in which the application has written where no failure can reach.
+    async fn find_blind_spots(&mut self, runs: &[&Ran]) -> Res<()> {
+        let (baseline, advice) = (&self.baseline, "let it connect as `plait env` says");
+        let mut doubts = Vec::new();
+        if baseline.requests.iter().all(|request| request.kind == Kind::Setup) {
+            doubts.push(format!("no request of the command came through the front doors; {advice}"));
+        } else if !baseline.requests.iter().any(|request| request.commits && baseline.is_steady(request)) {
+            doubts.push(format!("no write that each run sends came through the front doors; {advice}, or reset its data with --before"));
+        } else if baseline.usual.writes.is_empty() && !self.has_rules() {
+            doubts.push(
+                "a run changes no data, so no harm could show; reset its data with --before, or give a check"
+                    .to_owned(),
+            );
+        }
+
+        let bypassed = runs[runs.len() - 1].bypassed.intersection(&runs[runs.len() - 2].bypassed);
+        doubts
+            .extend(bypassed.map(|port| format!("{port} was used, where no failure can be aimed; {advice}")));
+        let stepwise = baseline.requests.iter().find(|request| request.commits_in_steps);
+        doubts.extend(stepwise.map(|it| {
+            format!("{} commits several times, and no failure can be aimed in between", code(&it.shape))
+        }));
+        if self.options.stale_reads
+            && !baseline.requests.iter().any(|it| it.is_for_reader && it.kind == Kind::Read)
+        {
+            doubts.push("no read could be stale, because none came to the port for readers; send them to $PLAIT_SQL_READER".to_owned());
+        }
+
+        let may_write = |it: &Request, table: &str| {
+            let is_unclear =
+                it.change == Change::Opaque || it.shape.ends_with('…') || it.targets.concat().contains('?');
+            it.kind == Kind::Write
+                && it.service == Service::Sql
+                && (is_unclear || it.shape.to_lowercase().contains(&table.to_lowercase()))
+        };
+        let tables = baseline
+            .usual
+            .effect
+            .keys()
+            .filter(|it| it.store.0 == Service::Sql)
+            .filter_map(|it| it.store.1.rsplit('.').next());
+        let unwritten =
+            tables.into_iter().find(|table| !baseline.requests.iter().any(|it| may_write(it, table)));
+        if let Some(table) = unwritten.filter(|_| doubts.is_empty() && self.options.settle.is_none())
+            && !self.gauge.sql.writes_indirectly().await?
+        {
+            doubts.push(format!(
+                "each run changes {} by a way that no failure can be aimed at; {advice}",
+                code(table)
+            ));
+        }
+
+        self.baseline.doubts.extend(doubts);
+        Ok(())
+    }
+
+    /// Runs the command in a way that the baseline does not. Its writes may differ, and are no strays.
+    async fn experiment(&mut self, orders: &[u64]) -> Res<Ran> {
+        let (mut ran, before) = self.perform(orders, None).await?;
+        ran.is_quiet = self.stage.await_quiet(self.baseline.quiet_after_fault).await?;
+        self.judge(&mut ran, &before).await?;
+        if self.options.before.is_some() {
+            self.strays.allow(&ran.requests);
+        }
+        self.close(&ran).await.map(|_| ran)
+    }
+
+    async fn can_repeat(&mut self) -> Res<bool> {
+        for _ in 0..REPEATS {
+            let orders = self.new_orders(1);
+            let ran = self.experiment(&orders).await?;
+            let is_idle =
+                self.baseline.usual.copies.is_empty() && !self.baseline.works_later && !self.has_rules();
+            if ran.successes() == 0
+                || (ran.harm.is_some() || ran.lacks_work && self.baseline.works_later) && !is_idle
+            {
+                // The data may be right only if `--before` has run as often as the command.
+                return self.prepare(&orders).await.map(|()| false);
+            }
+        }
+        Ok(true)
+    }
+
+    pub async fn record(&mut self, step: &Step<'_>) -> Res<()> {
+        self.naming.tells_clients_apart = !self.stage.workers.is_empty() || self.options.settle.is_some();
+        if !self.stage.workers.is_empty() {
+            // A worker may need the tables that `--before` makes.
+            let orders = self.new_orders(1);
+            self.prepare(&orders).await?;
+            self.stage.shell.end_leftovers();
+            self.stage.proxy.take().await?;
+        }
+        self.naming.functions = self.gauge.sql.functions().await?;
+        self.teach().await?;
+        step.now("watching the idle application");
+        let restless = self.watch_idle().await?;
+        self.baseline.works_later = !self.naming.background.is_empty();
+        self.naming.tells_clients_apart |= self.baseline.works_later;
+        if self.subject.orders.is_some() {
+            self.baseline.usual.copies = Copies::from([(Store::default(), 1)]);
+        }
+
+        let samples = self.samples(step).await?;
+        let (earlier, last) = samples.split_at(samples.len() - RUNS_ALIKE);
+        let runs: Vec<&Ran> = last.iter().map(|sample| &sample.ran).collect();
+        self.learn_requests(&runs, earlier);
+        self.learn_times(&runs);
+        self.learn_effect(last, restless);
+        self.find_blind_spots(&runs).await?;
+
+        self.baseline.is_repeatable = self.options.before.is_none() || self.can_repeat().await?;
+        if !self.has_rules() {
+            let orders = self.new_orders(2);
+            self.prepare(&orders).await?;
+            let pair = self.experiment(&orders).await?;
+            self.baseline.usual.pair = Some((pair.effect.clone(), pair.successes()));
+        }
+        step.gives(&text::counted(self.baseline.requests.len() as u64, "request"));
+        Ok(())
+    }
 }

@@ -10,8 +10,11 @@ use plait_control::process;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The doors of a node that applications use.
-const DOORS: [&str; 4] = ["sql", "cache", "replica", "sentinel"];
+const DOORS: [&str; 3] = ["sql", "cache", "replica"];
 const ESTABLISHED: &str = "01";
+const LISTENING: &str = "0A";
+/// The flag of a Unix socket that listens.
+const ACCEPTING: &str = "00010000";
 
 /// One end of a connection to such a door.
 #[derive(Debug, PartialEq, Eq)]
@@ -40,14 +43,20 @@ fn holders() -> BTreeMap<u64, u32> {
     let mut holders = BTreeMap::new();
     for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-        for fd in std::fs::read_dir(entry.path().join("fd")).into_iter().flatten().flatten() {
-            let target = fd.path().read_link().unwrap_or_default();
-            let inode =
-                target.to_str().and_then(|it| it.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok());
-            holders.extend(inode.map(|inode: u64| (inode, pid)));
-        }
+        holders.extend(process::mark::sockets(pid).into_iter().map(|inode| (inode, pid)));
     }
     holders
+}
+
+/// The inodes of all sockets that wait for clients.
+pub(crate) fn listening() -> BTreeSet<u64> {
+    let mut inodes = BTreeSet::new();
+    for (table, state, inode_at) in [("tcp", LISTENING, 9), ("tcp6", LISTENING, 9), ("unix", ACCEPTING, 6)] {
+        let table = std::fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
+        let lines = table.lines().filter(|line| line.split_whitespace().nth(3) == Some(state));
+        inodes.extend(lines.filter_map(|line| line.split_whitespace().nth(inode_at)?.parse::<u64>().ok()));
+    }
+    inodes
 }
 
 /// The connections to the nodes' ports at one moment.

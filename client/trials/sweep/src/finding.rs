@@ -1,33 +1,34 @@
-//! Explains the harmful cases. Those with the same harm, to which the application has reacted alike, are one finding.
+//! Explains the harmful cases. Those with the same harm and the same cause are one finding.
 
-use crate::Options;
 use crate::baseline::Baseline;
-use crate::cases::Tried;
-use crate::judge::Harm;
+use crate::cases::{Fate, Tried};
+use crate::effect::{code, told};
+use crate::judge::Damage;
 use crate::runs::Ran;
-use crate::shell::Exit;
-use plait_control::aim::{Case, Failure, Kind, Outcome, Request, Service, plain};
+use crate::{Options, WAIT_LIMIT, reaction};
+use plait_control::aim::{Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
 use plait_control::context::Context;
-use plait_control::text::quoted;
+use plait_control::text::{self, quoted};
 use serde::Serialize;
 
 /// A diagram has so many requests before the failure, and so many of each later phase.
 const SHOWN_BEFORE: usize = 4;
 const SHOWN_AFTER: usize = 6;
-const NAMED_CHARS_MAX: usize = 70;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `lost`, `doubled` or `check`.
+    /// `lost`, `doubled`, `check` or `stuck`.
     pub harm: &'static str,
     /// The harm of the first case, and its failure, as clauses.
     pub outcome: String,
     pub failure: String,
     /// The shape of that case's request.
     pub request: String,
-    /// What the application did next, and the usual remedy, as sentences.
+    /// What the application did next, and the usual remedy, as sentences. The remedy is empty unless the trace proves a cause.
     pub reaction: String,
     pub remedy: &'static str,
+    /// The ways in which its effect is not the usual one.
+    pub effect: Vec<String>,
     /// The command that repeats the first case.
     pub repeat: String,
     /// The names of all its cases.
@@ -41,6 +42,9 @@ pub struct Finding {
 pub struct Message {
     /// 2 for the second run of a race, otherwise 1.
     run: u8,
+    /// The number of its connection within the diagram, from 1, and who has opened that.
+    lane: usize,
+    client: String,
     service: Service,
     request: String,
     answer: String,
@@ -49,101 +53,7 @@ pub struct Message {
     skipped: usize,
 }
 
-/// What the application does after a failure.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Reaction {
-    /// It sends the failed statement again, although the transaction is gone.
-    GoesOnWithoutTransaction,
-    RepeatsRequest,
-    /// It sends again what had succeeded.
-    StartsAgain,
-    /// It goes on, or ends, and confirms the order.
-    Ignores,
-    GivesUp,
-    UsesOldRead,
-}
-
-/// Also returns the failure to which the application has reacted. A race may have ended in a conflict.
-fn reaction(ran: &Ran, baseline: &Baseline) -> (Reaction, Failure) {
-    let (requests, aimed) = (&ran.record.requests, ran.hit().expect("a harmful case was reached"));
-    let has_lost = |at: &usize| matches!(&requests[*at].outcome, Outcome::Error(code) if code == "1213" || code == "1020");
-    let (hit, failure) = match requests[aimed].failure.expect("it is the one") {
-        Failure::Race => match (aimed..requests.len()).find(has_lost) {
-            Some(at) => (at, Failure::Conflict),
-            None => return (Reaction::UsesOldRead, Failure::Race),
-        },
-        failure => (aimed, failure),
-    };
-
-    let failed = &requests[hit];
-    let mut later = requests[hit + 1..].iter().filter(|it| it.is_of_second_run == failed.is_of_second_run);
-    let next = later
-        .clone()
-        .find(|it| it.service == failed.service && (it.kind != Kind::Setup || it.key == failed.key));
-    let had_written = requests[..hit]
-        .iter()
-        .rfind(|it| it.connection == failed.connection)
-        .is_some_and(|it| it.may_conflict);
-    let is_repeat =
-        |request: &Request| request.kind >= Kind::Write && request.nth > 1 && !baseline.has(request);
-
-    let reaction = match next.filter(|next| next.key == failed.key) {
-        Some(next) if failed.may_conflict && (had_written || !next.may_conflict) => {
-            Reaction::GoesOnWithoutTransaction
-        }
-        Some(_) if failed.commits => Reaction::RepeatsRequest,
-        _ if later.any(is_repeat) => Reaction::StartsAgain,
-        _ if ran.exits[0] == Exit::Done => Reaction::Ignores,
-        _ => Reaction::GivesUp,
-    };
-    (reaction, failure)
-}
-
-impl Reaction {
-    fn sentence(self, failure: Failure) -> &'static str {
-        match self {
-            Reaction::GoesOnWithoutTransaction if failure == Failure::Conflict => {
-                "It sent that statement again, although the error had rolled the whole transaction back."
-            }
-            Reaction::GoesOnWithoutTransaction => {
-                "It connected again and sent that statement again, although the transaction was gone."
-            }
-            Reaction::RepeatsRequest => "It sent that request again, although the server had done it.",
-            Reaction::StartsAgain => "It began again, and repeated writes that had already been done.",
-            Reaction::Ignores => "It did not repeat the lost work, and confirmed the order.",
-            Reaction::GivesUp => "It gave up, and left a part of its work done.",
-            Reaction::UsesOldRead => "It went on with what it had read before the second run.",
-        }
-    }
-
-    fn remedy(self, harm: &Harm) -> &'static str {
-        match (self, harm) {
-            (Reaction::GoesOnWithoutTransaction, _) => {
-                "Never repeat one statement of a transaction. After error 1213 or a lost connection, begin it again."
-            }
-            (Reaction::UsesOldRead, _) => {
-                "Let one statement test and change the row: UPDATE stock SET qty = qty - 1 WHERE id = 1 AND qty > 0. \
-                 On Galera, a named lock or FOR UPDATE holds on one node only."
-            }
-            (Reaction::RepeatsRequest | Reaction::StartsAgain, Harm::Lost) => {
-                "A repeat finds what the first attempt has left, and must not take that for a finished order. \
-                 Keep such a guard in the transaction that stores the order."
-            }
-            (Reaction::RepeatsRequest | Reaction::StartsAgain, _) | (_, Harm::Doubled(_)) => {
-                "Give each order a unique key, and store it in the same transaction. Then a repeat meets that key, and changes nothing."
-            }
-            (Reaction::Ignores, _) => {
-                "Check the result of each write, and of COMMIT: on a cluster, each of them can fail."
-            }
-            (Reaction::GivesUp, _) => {
-                "Put all parts into one transaction. Where that can't be, as for a payment, store the order first, \
-                 and let a job finish or undo the rest."
-            }
-        }
-    }
-}
-
-/// Names a request, as in "the 2nd `COMMIT`".
+/// Names a request, as in "the 2nd `COMMIT` of `DELETE FROM carts`".
 pub(crate) fn named(request: &Request) -> String {
     let ending = match (request.nth % 10, request.nth % 100) {
         (_, 11..=13) | (0 | 4.., _) => "th",
@@ -152,7 +62,8 @@ pub(crate) fn named(request: &Request) -> String {
         _ => "rd",
     };
     let nth = if request.nth > 1 { format!("the {}{ending} ", request.nth) } else { String::new() };
-    format!("{nth}`{}`", plain(&request.shape, NAMED_CHARS_MAX))
+    let subject = request.subject.as_ref().map(|write| format!(" of {}", code(write))).unwrap_or_default();
+    format!("{nth}{}{subject}", code(&request.shape))
 }
 
 /// A case as a clause.
@@ -164,25 +75,54 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::Refused if request.service == Service::Sql => format!("{name} is refused (error 1047)"),
         Failure::Refused => format!("{name} is refused (READONLY)"),
         Failure::Race => format!("a second order passes before {name}"),
+        Failure::PipelineLost => format!("all answers to the pipeline that begins with {name} are lost"),
+        Failure::AnswerLate => format!("the answer to {name} is late"),
+        Failure::AmbiguousCommit => format!("{name} is committed, but gets error 1180"),
+        Failure::AmbiguousRollback => format!("{name} is rolled back with error 1180"),
+        Failure::Crash => format!("the worker crashes after {name}"),
+        Failure::StaleRead => format!("the replica has not yet applied {name}"),
+        Failure::WriteLost => format!("a failover of the cache loses {name}"),
+        Failure::FailoverRace => {
+            format!("a failover loses the writes to the cache, and a second order passes before {name}")
+        }
         Failure::RequestLost | Failure::Kill => format!("the connection is lost before {name}"),
     }
 }
 
-fn answer(request: &Request) -> String {
+/// `is_muted` is true for each request of a pipeline whose answers are lost.
+fn answer(request: &Request, is_muted: bool) -> String {
     match (request.failure, &request.outcome) {
-        (Some(Failure::Race), Outcome::Done) => "has waited for the second order; ok".to_owned(),
+        _ if is_muted => "is done; the answer is lost".to_owned(),
+        (Some(Failure::AnswerLate), _) if request.has_timed_out => {
+            "is done; the client does not wait for the answer".to_owned()
+        }
+        (Some(Failure::AnswerLate), _) => "is done; the answer is late".to_owned(),
+        (Some(Failure::AmbiguousCommit), _) => "is committed; error 1180".to_owned(),
+        (Some(Failure::Crash), _) => "is done; the worker is killed, and started again".to_owned(),
+        (Some(Failure::StaleRead), _) => "ok, committed; readers do not see it yet".to_owned(),
+        (Some(Failure::WriteLost), _) => "ok; then the cache forgets it".to_owned(),
+        (Some(Failure::Race | Failure::FailoverRace), Outcome::Done) => {
+            "has waited for the second order; ok".to_owned()
+        }
         (Some(Failure::RequestLost), _) => "never arrives; the connection is closed".to_owned(),
         (Some(Failure::AnswerLost), _) => "is done; the connection is closed before the answer".to_owned(),
         (_, Outcome::Error(error)) => format!("error {error}"),
         (_, Outcome::Unanswered) => "no answer".to_owned(),
-        (_, Outcome::Done) if request.commits => "ok, committed".to_owned(),
+        (_, Outcome::Done) if request.commits => match &request.subject {
+            Some(write) => format!("ok, commits {}", code(write)),
+            None if request.kind == Kind::Write && !request.is_stored => "ok, changes nothing".to_owned(),
+            None => "ok, committed".to_owned(),
+        },
         (_, Outcome::Done) => "ok".to_owned(),
     }
 }
 
 fn sequence(ran: &Ran) -> Vec<Message> {
-    let mut requests: Vec<&Request> =
-        ran.record.requests.iter().filter(|it| it.kind != Kind::Setup || it.failure.is_some()).collect();
+    let mut requests: Vec<&Request> = ran
+        .requests
+        .iter()
+        .filter(|it| it.kind != Kind::Setup && !it.is_delayed || it.failure.is_some())
+        .collect();
     let first = requests.iter().position(|request| request.failure.is_some()).unwrap_or_default();
     // The request that a race holds reaches the server after those of the second run.
     let second = requests.iter().filter(|request| request.is_of_second_run).count();
@@ -202,20 +142,36 @@ fn sequence(ran: &Ran) -> Vec<Message> {
         .chain([hit])
         .chain(phase(hit + 1..requests.len()));
 
-    let mut next = 0;
-    let message = |at: usize| Message {
-        run: 1 + u8::from(requests[at].is_of_second_run),
-        service: requests[at].service,
-        request: requests[at].shape.clone(),
-        answer: answer(requests[at]),
-        is_failure: at == hit,
-        skipped: at - std::mem::replace(&mut next, at + 1),
+    let (mut next, mut lanes) = (0, Vec::new());
+    let message = |at: usize| {
+        let (request, failed) = (requests[at], requests[hit]);
+        if !lanes.contains(&request.connection) {
+            lanes.push(request.connection);
+        }
+        let is_muted = at >= hit
+            && failed.failure == Some(Failure::PipelineLost)
+            && request.connection == failed.connection;
+
+        Message {
+            run: 1 + u8::from(request.is_of_second_run),
+            lane: 1 + lanes.iter().take_while(|lane| **lane != request.connection).count(),
+            client: match request.client {
+                Client::Worker(number) => format!("worker {number}"),
+                Client::Command => "command".to_owned(),
+                Client::Other => "application".to_owned(),
+            },
+            service: request.service,
+            request: request.shape.clone(),
+            answer: answer(request, is_muted),
+            is_failure: at == hit,
+            skipped: at - std::mem::replace(&mut next, at + 1),
+        }
     };
     shown.map(message).collect()
 }
 
 /// The command that tries only this case.
-fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
+pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
     let once = [
         ("before", &options.before),
         ("command", &options.command),
@@ -228,11 +184,19 @@ fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
     let words: String = once
         .chain(checks)
         .chain(commands)
+        .chain(options.workers.iter().map(|worker| ("worker", worker)))
         .map(|(name, value)| format!(" --{name} {}", quoted(value)))
         .collect();
 
-    let conflicts = if options.autocommit_conflicts { " --autocommit-conflicts" } else { "" };
-    ctx.command(&format!("sweep --case {case}{conflicts}{words}"))
+    let flags = [
+        (options.autocommit_conflicts, " --autocommit-conflicts".to_owned()),
+        (options.stale_reads, " --stale-reads".to_owned()),
+        (options.lost_writes, " --lost-writes".to_owned()),
+        (options.late_by != LATE_BY, format!(" --late-by {}ms", options.late_by.as_millis())),
+        (options.wait_limit != WAIT_LIMIT, format!(" --wait-limit {}ms", options.wait_limit.as_millis())),
+    ];
+    let flags: String = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).collect();
+    ctx.command(&format!("sweep --case {case}{flags}{words}"))
 }
 
 /// The findings among these cases. Lost orders come first, and then doubled ones.
@@ -243,32 +207,34 @@ pub(crate) fn findings(
     cases: &[Tried],
 ) -> Vec<Finding> {
     let mut found: Vec<(_, Finding)> = Vec::new();
-    for tried in cases {
-        let (Some(ran), Some(at)) = (&tried.ran, tried.request) else { continue };
-        let (harm, (reaction, met)) =
-            (ran.harm.as_ref().expect("only a harmful run is kept"), reaction(ran, baseline));
-        if let Some((_, known)) = found.iter_mut().find(|(cause, _)| *cause == (harm.kind(), reaction)) {
+    for tried in cases.iter().filter(|tried| tried.fate == Fate::Harmful) {
+        let (ran, request) = (&tried.runs[0], &baseline.requests[tried.request.expect("it was tried")]);
+        let harm = ran.harm.as_ref().expect("it is harmful");
+        let reaction = reaction::of(baseline, ran, harm.damage, tried.is_late);
+        if let Some((_, known)) = found.iter_mut().find(|(cause, _)| *cause == (harm.damage, reaction.cause))
+        {
             known.cases.push(tried.case.to_string());
             continue;
         }
 
-        let (failure, request) = (tried.case.failure, &baseline.requests[at]);
+        let was_awaited = baseline.works_later && matches!(harm.damage, Damage::Lost | Damage::Broken(_));
+        let when =
+            if was_awaited { format!(", even after {}", text::span(ran.waited())) } else { String::new() };
         let finding = Finding {
-            harm: harm.word(),
-            outcome: harm.clause(),
-            failure: clause(failure, request),
+            harm: harm.damage.word(),
+            outcome: format!("{}{when}", harm.clause),
+            failure: clause(tried.case.failure, request),
             request: request.shape.clone(),
-            reaction: reaction.sentence(met).to_owned(),
-            remedy: reaction.remedy(harm),
+            reaction: reaction.sentence,
+            remedy: reaction.remedy,
+            effect: told(&ran.differences),
             repeat: repeat(ctx, options, tried.case),
             cases: vec![tried.case.to_string()],
             sequence: sequence(ran),
         };
-        found.push(((harm.kind(), reaction), finding));
+        found.push(((harm.damage, reaction.cause), finding));
     }
 
-    found.sort_by_key(|(_, finding)| {
-        ["lost", "doubled", "check"].iter().position(|harm| *harm == finding.harm)
-    });
+    found.sort_by_key(|((damage, _), _)| *damage);
     found.into_iter().map(|(_, finding)| finding).collect()
 }

@@ -3,6 +3,8 @@
 use crate::baseline::Baseline;
 use crate::cases::{Fate, Tried};
 use crate::verdict::{Swept, said};
+use plait_control::fail::Fail;
+use std::time::Duration;
 
 /// A text for an attribute or an element. XML has no way to write most control characters.
 fn xml(text: &str) -> String {
@@ -14,15 +16,67 @@ fn xml(text: &str) -> String {
     text.chars().map(escape).collect()
 }
 
-/// `problem` has the name of its element, its message and its text.
-fn test(name: &str, problem: Option<(&str, &str, String)>) -> String {
-    let inner = problem
-        .map(|(tag, message, text)| format!("<{tag} message=\"{}\">{}</{tag}>", xml(message), xml(&text)));
+struct Test {
+    name: String,
+    took: Duration,
+    problem: Option<Problem>,
+}
+
+struct Problem {
+    /// `failure`, `error` or `skipped`.
+    tag: &'static str,
+    kind: &'static str,
+    message: String,
+    text: String,
+}
+
+fn element(test: &Test) -> String {
+    let inner = test.problem.as_ref().map(|Problem { tag, kind, message, text }| {
+        let kind = if *tag == "skipped" { String::new() } else { format!(" type=\"{kind}\"") };
+        format!("<{tag} message=\"{}\"{kind}>{}</{tag}>", xml(message), xml(text))
+    });
+    let (name, seconds) = (xml(&test.name), test.took.as_secs_f64());
     format!(
-        "  <testcase classname=\"plait.sweep\" name=\"{}\">{}</testcase>\n",
-        xml(name),
+        "  <testcase classname=\"plait.sweep\" name=\"{name}\" time=\"{seconds:.3}\">{}</testcase>\n",
         inner.unwrap_or_default()
     )
+}
+
+/// It keeps to the schema of Apache Ant.
+fn suite(tests: &[Test], took: Duration) -> String {
+    let count =
+        |tag: &str| tests.iter().flat_map(|test| &test.problem).filter(|problem| problem.tag == tag).count();
+    let [failures, errors, skipped] = ["failure", "error", "skipped"].map(count);
+    let began = time::OffsetDateTime::UNIX_EPOCH
+        + Duration::from_micros(plait_control::events::now_us() as u64)
+        - took;
+    let timestamp =
+        format!("{}T{:02}:{:02}:{:02}", began.date(), began.hour(), began.minute(), began.second());
+
+    format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"plait sweep\" tests=\"{}\" failures=\"{failures}\" \
+         errors=\"{errors}\" skipped=\"{skipped}\" time=\"{:.3}\" timestamp=\"{timestamp}\" hostname=\"localhost\">\n  \
+         <properties/>\n{}  <system-out/>\n  <system-err/>\n</testsuite>\n",
+        tests.len(),
+        took.as_secs_f64(),
+        tests.iter().map(element).collect::<String>()
+    )
+}
+
+/// Without this test, a sweep that has seen nothing would pass.
+fn completeness(doubts: &[String]) -> Test {
+    let problem = doubts.first().map(|first| Problem {
+        tag: "error",
+        kind: "incomplete",
+        message: first.clone(),
+        text: doubts.join("\n"),
+    });
+    Test { name: "the sweep is complete".to_owned(), took: Duration::ZERO, problem }
+}
+
+/// The document of a sweep that has ended without a verdict.
+pub(crate) fn of_failure(fail: &Fail, took: Duration) -> String {
+    suite(&[completeness(&[format!("{}: {}", fail.what, fail.why)])], took)
 }
 
 pub(crate) fn document(swept: &Swept, baseline: &Baseline, cases: &[Tried]) -> String {
@@ -32,35 +86,26 @@ pub(crate) fn document(swept: &Swept, baseline: &Baseline, cases: &[Tried]) -> S
         let text = finding.map(|it| {
             format!("{}\n{}\n{}", it.reaction, it.remedy, it.repeat.replacen(&it.cases[0], &name, 1))
         });
+        let is_open = swept.differences.iter().any(|group| group.is_open() && group.cases.contains(&name));
         let tag = match tried.fate {
-            Fate::Harmful => Some("failure"),
-            Fate::NotReached => Some("error"),
-            Fate::OutOfTime | Fate::NeedsGalera => Some("skipped"),
+            Fate::Harmful => finding.map(|finding| ("failure", finding.harm)),
+            Fate::NotReached => Some(("error", "not-reached")),
+            Fate::Differs => is_open.then_some(("error", "to-review")),
+            Fate::OutOfTime | Fate::NeedsGalera => Some(("skipped", "")),
             Fate::Sound | Fate::Unconfirmed | Fate::LeftOut => None,
         };
-        test(
-            &format!("{} ({name})", said(baseline, tried)),
-            tag.map(|tag| (tag, tried.why.as_str(), text.unwrap_or_default())),
-        )
+
+        let problem = tag.map(|(tag, kind)| Problem {
+            tag,
+            kind,
+            message: tried.why.clone(),
+            text: text.unwrap_or_default(),
+        });
+        Test { name: format!("{} ({name})", said(baseline, tried)), took: tried.took, problem }
     };
-    let mut tests: Vec<String> =
+
+    let mut tests: Vec<Test> =
         cases.iter().filter(|tried| tried.fate != Fate::LeftOut).map(of_case).collect();
-
-    // Without this test, a sweep that has seen nothing would pass.
-    let doubts = &swept.ended.verdict.doubts;
-    tests.push(test(
-        "the sweep is complete",
-        doubts.first().map(|first| ("error", first.as_str(), doubts.join("\n"))),
-    ));
-
-    let (counts, seconds) = (swept.counts, swept.ended.span.as_secs_f64());
-    let errors = counts.not_reached + u64::from(!doubts.is_empty());
-    format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"plait sweep\" tests=\"{}\" failures=\"{}\" \
-         errors=\"{errors}\" skipped=\"{}\" time=\"{seconds:.3}\">\n{}</testsuite>\n",
-        tests.len(),
-        counts.harmful,
-        counts.not_tried,
-        tests.concat()
-    )
+    tests.push(completeness(&swept.ended.verdict.doubts));
+    suite(&tests, swept.ended.span)
 }

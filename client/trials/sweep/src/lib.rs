@@ -1,42 +1,63 @@
 //! `plait sweep` runs the user's command once for each of its requests, and each failure that production can give it.
 //!
-//! It is a trial. `baseline` finds the requests, `cases` chooses the failures, `runs` lets each happen, and `judge`
-//! looks at the data afterwards. `finding` explains a harm, and `verdict` sums up. The front doors make the failures.
-//! Invariant: a sweep is valid only if each chosen case was reached, and no traffic was seen to pass the doors by.
+//! It is a trial, in these steps:
+//! 1. `idle` and `baseline` learn what the application sends and changes without a fault.
+//! 2. `cases` chooses the failures.
+//! 3. `attempt` tries each case. `stage` runs the command, the front doors make the failure, and `judge` looks at the `data`.
+//! 4. `closing` counts everything again. `finding` and `review` explain the result, and `verdict` sums up.
+//!
+//! Invariant: a sweep is valid only if each write has had its failures, and no traffic was seen to pass the doors by.
 
+mod attempt;
 mod baseline;
 mod bypass;
 mod cases;
+mod census;
+mod closing;
+mod data;
+mod effect;
 mod finding;
+mod idle;
 mod judge;
 mod junit;
+mod proxy;
+mod reaction;
+mod review;
 mod runs;
 mod shell;
+mod stage;
+mod strays;
 mod verdict;
+mod workers;
 
 pub use finding::Finding;
-pub use shell::EndCommands;
+pub use review::{ACCEPTED_FILE, Group};
+pub use shell::{ASIDE_VARIABLE, EndCommands};
 pub use verdict::{Counts, Swept};
 
-use baseline::Baseline;
-use cases::{Fate, Tried};
-use plait_control::aim::Case;
+use cases::{Choice, Fate, Tried};
+use plait_control::aim::{Case, Failure};
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::health::{SWEEP, States};
 use plait_control::operation::{self, Run, Title, Undo};
 use plait_control::ops::env;
+use plait_control::service::Services;
 use plait_control::{home, text};
 use plait_site::doors::{self, LeaveDoors};
 use plait_trial::{Setup, Trial, check_out};
+use review::Accepted;
 use runs::Runner;
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// A log shows no step while it runs, so it gets a line at this interval.
 const NOTE_EVERY: Duration = Duration::from_secs(30);
+/// The usual [`Options::wait_limit`]. Many queues deliver a job again within 90 s.
+pub const WAIT_LIMIT: Duration = Duration::from_secs(100);
 
 #[derive(Debug, Clone)]
 pub struct Options {
@@ -50,22 +71,40 @@ pub struct Options {
     /// Commands that run before each order, and before its checks.
     pub before: Option<String>,
     pub settle: Option<String>,
+    /// Commands that run during the whole sweep.
+    pub workers: Vec<String>,
     /// If there are any, only these are tried.
     pub cases: Vec<Case>,
     /// Also tries the cases that can hardly differ from others.
     pub all: bool,
-    /// Also gives conflicts to statements outside transactions.
+    /// Also gives conflicts to a plain INSERT outside a transaction.
     pub autocommit_conflicts: bool,
+    pub stale_reads: bool,
+    pub lost_writes: bool,
+    /// The longest delay of a late answer.
+    pub late_by: Duration,
+    /// The longest wait for late work, and for the application to work again.
+    pub wait_limit: Duration,
+    /// The file of accepted effects, and whether this sweep adds to it.
+    pub accepted: Option<PathBuf>,
+    pub accept: bool,
     pub time_limit: Option<Duration>,
     /// The longest time for any one command.
     pub command_limit: Duration,
     pub junit: Option<PathBuf>,
 }
 
+impl Options {
+    fn has_checks(&self) -> bool {
+        self.checks.len() + self.check_commands.len() > 0
+    }
+}
+
 /// The application under test, once the site has filled in what the options lack.
 struct Subject {
     command: String,
-    orders: String,
+    orders: Option<String>,
+    accepted: Accepted,
     variables: Vec<(&'static str, String)>,
 }
 
@@ -79,19 +118,23 @@ impl Subject {
         ]);
 
         let own = match &site {
-            Some(layout) if options.command.is_none() => doors::shop_buyer(layout)?,
+            Some(layout) if options.command.is_none() => {
+                doors::shop_buyer(layout)?.map(|(command, orders)| (command, Some(orders)))
+            }
             _ => None,
         };
         let (command, orders) =
-            options.command.clone().zip(options.orders.clone()).or(own).ok_or_else(|| {
-                Fail::usage(
-                    "a sweep needs an application",
-                    "no --command is given, and the site does not run the shop",
-                )
-                .next(ctx.command("sweep --command ./order.sh --orders 'SELECT name FROM orders'"))
-                .next(format!("or take the shop: {}", ctx.command("site up --preset shop")))
-            })?;
-        Ok(Subject { command, orders, variables })
+            options.command.clone().map(|command| (command, options.orders.clone())).or(own).ok_or_else(
+                || {
+                    Fail::usage(
+                        "a sweep needs an application",
+                        "no command is given, and the site does not run the shop",
+                    )
+                    .next(ctx.command("sweep -- ./order.sh"))
+                    .next(format!("or take the shop: {}", ctx.command("site up --preset shop")))
+                },
+            )?;
+        Ok(Subject { command, orders, accepted: Accepted::read(options)?, variables })
     }
 }
 
@@ -103,6 +146,10 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
         let why = "a fault is active, or a server does not serve";
         return Err(Fail::state("a sweep needs a healthy cluster to begin", why).next(next));
     }
+    if options.workers.len() > workers::WORKERS_MAX {
+        let why = format!("a sweep takes {}", workers::WORKERS_MAX);
+        return Err(Fail::usage("there are too many workers", why).next("let one --worker start several"));
+    }
     options.junit.as_deref().map_or(Ok(()), check_out)?;
     Subject::of(ctx, options)
 }
@@ -110,7 +157,6 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
 /// Tries the cases in their order, until the time is up.
 async fn try_all(
     runner: &mut Runner<'_>,
-    baseline: &Baseline,
     cases: &mut [Tried],
     ends: Option<Instant>,
     step: &Step<'_>,
@@ -118,13 +164,29 @@ async fn try_all(
     let (began, mut noted, mut harmful) = (Instant::now(), Instant::now(), 0);
     let mut open: Vec<&mut Tried> = cases.iter_mut().filter(|tried| tried.fate == Fate::OutOfTime).collect();
     let count = open.len();
+    let (mut patient, mut is_alive) = (BTreeSet::new(), true);
 
     for (done, tried) in open.iter_mut().enumerate() {
         if ends.is_some_and(|ends| Instant::now() >= ends) {
             break;
         }
 
-        let each = if done == 0 { baseline.took } else { began.elapsed() / done as u32 };
+        let connection = runner.baseline.requests[tried.request.expect("it is to be tried")].connection;
+        let is_late = tried.case.failure == Failure::AnswerLate
+            && !runner.options.all
+            && runner.options.cases.is_empty();
+        if !is_alive {
+            (tried.fate, tried.why) = (
+                Fate::NotReached,
+                "the application no longer works; --worker and --before can renew it".to_owned(),
+            );
+            continue;
+        } else if is_late && patient.contains(&connection) {
+            (tried.fate, tried.why) = (Fate::LeftOut, "its connection has shown no time-out".to_owned());
+            continue;
+        }
+
+        let each = if done == 0 { 2 * runner.baseline.span } else { began.elapsed() / done as u32 };
         let left = each * (count - done) as u32;
         let left = ends.map_or(left, |ends| left.min(ends.saturating_duration_since(Instant::now())));
         let now = format!("{} of {count}, {harmful} harmful, about {} left", done + 1, text::span(left));
@@ -137,7 +199,12 @@ async fn try_all(
             noted = Instant::now();
         }
 
-        runner.try_case(baseline, tried).await?;
+        let case_began = Instant::now();
+        is_alive = runner.try_case(tried).await?;
+        tried.took = case_began.elapsed();
+        if is_late && tried.fate == Fate::Sound && tried.runs[0].has_waited(&runner.baseline) {
+            patient.insert(connection);
+        }
         harmful += usize::from(tried.fate == Fate::Harmful);
     }
     Ok(())
@@ -158,18 +225,31 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
     run.on_failure(&shell::EndCommands {})?;
     let trial = Trial::begin(ctx, Setup { name: "sweep", processes: 2, ..Setup::default() })?;
     let mut runner = Runner::new(&trial, options, subject).await?;
-    let record = async |step: &Step<'_>| baseline::record(&mut runner, step).await;
-    let baseline = run.step("record", "running the command without a fault", record).await?;
+    run.step("record", "running the command without a fault", async |step| runner.record(step).await).await?;
 
-    let mut cases = cases::choose(&baseline, options, runner.shares_locks);
-    let try_all = async |step: &Step<'_>| try_all(&mut runner, &baseline, &mut cases, ends, step).await;
-    run.step("cases", "failing each request in turn", try_all).await?;
-    let unread = runner.finish().await?;
+    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks();
+    let mut cases =
+        Choice { baseline: &runner.baseline, options, judges_races: runner.judges_races(), shares_locks }
+            .cases();
+    runner.gauge.spent = Duration::ZERO;
+    run.step("cases", "failing each request in turn", async |step| {
+        try_all(&mut runner, &mut cases, ends, step).await
+    })
+    .await?;
+    let doubts = run
+        .step("recount", "counting everything again", async |step| runner.finish(&mut cases, step).await)
+        .await?;
 
-    let swept = verdict::finish(&trial, options, &baseline, &cases, &unread)?;
-    if let Some(path) = &options.junit {
-        home::write(path, &junit::document(&swept, &baseline, &cases))?;
+    let mut groups = review::groups(&runner, &subject.accepted, &cases);
+    if options.accept {
+        subject.accepted.accept(options, &mut groups)?;
     }
+    let swept = verdict::finish(&trial, &runner, &cases, groups, doubts).await?;
+    if let Some(path) = &options.junit {
+        home::write(path, &junit::document(&swept, &runner.baseline, &cases))?;
+    }
+
+    drop(runner);
     if site.is_some() {
         run.step("site", "giving the site its own ports back", async |_| LeaveDoors {}.undo(ctx).await)
             .await?;
@@ -178,8 +258,15 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
 }
 
 pub async fn sweep(ctx: &Context, options: &Options) -> Res<Swept> {
-    operation::run(ctx, Title::single(SWEEP), check(ctx, options), async |run, subject| {
-        steps(run, options, &subject).await
+    let began = Instant::now();
+    let swept = operation::run(ctx, Title::single(SWEEP), check(ctx, options), async |run, subject| {
+        Box::pin(steps(run, options, &subject)).await
     })
-    .await
+    .await;
+
+    if let (Err(fail), Some(path)) = (&swept, &options.junit) {
+        // The first failure is the one to tell.
+        let _ = home::write(path, &junit::of_failure(fail, began.elapsed()));
+    }
+    swept
 }

@@ -1,78 +1,114 @@
 //! One run of the user's command, with or without a failure, from `--before` to the checks.
 
 use crate::baseline::Baseline;
-use crate::bypass::Sockets;
-use crate::cases::{Fate, Tried};
-use crate::judge::{Harm, Judge};
-use crate::shell::{self, Exit, Shell};
+use crate::census::Census;
+use crate::data::{Copies, Gauge, Reading, Store};
+use crate::effect::{Difference, Effect};
+use crate::judge::{self, Comparison, Damage, Harm};
+use crate::proxy::Proxy;
+use crate::shell::{Exit, Shell};
+use crate::stage::{Fault, Stage};
+use crate::strays::Strays;
+use crate::workers::Worker;
 use crate::{Options, Subject};
-use plait_control::aim::{Case, Failure, Kind, Look, Order, REQUESTS_MAX, Record, Request};
+use plait_control::aim::{Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
+use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
+use plait_control::process::mark::HELPER;
 use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::Doors;
-use plait_control::{cluster, home};
-use plait_load::{End, Outcome};
-use plait_trial::{ALL, Ledger, Trial};
+use plait_control::{cluster, home, text};
+use plait_trial::Trial;
 use std::collections::{BTreeMap, BTreeSet};
-use std::pin::pin;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// The doors are quiet when no request has come for this time. They must become so within `QUIET_MAX`.
-const QUIET: Duration = Duration::from_millis(20);
-const QUIET_MAX: Duration = Duration::from_secs(10);
-/// Time between two looks at the doors while a command runs, in a race and otherwise.
-const LOOK_SOON: Duration = Duration::from_millis(3);
-const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// A request of a race's second run that takes so long waits for the first run, at a timing scale of 1.
-const LOCK_WAIT: Duration = Duration::from_millis(250);
-/// So does a second run that takes this much longer than three usual ones.
-const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
+/// Time between two looks at the data while work is awaited.
+pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(250);
+/// `--settle` has stood still if it is silent for so much longer than usual.
+const STALL: Duration = Duration::from_secs(1);
 
-/// The facts by which a race tells a second run that waits from one that is slow.
-#[derive(Debug, Default, Clone, Copy)]
-pub(crate) struct Pace {
-    /// The time of a run without a fault.
-    usual: Duration,
-    /// True if the first run has taken a lock before it is held.
-    may_block: bool,
+/// One run of the command.
+#[derive(Clone)]
+pub(crate) struct Placed {
+    pub number: u64,
+    pub exit: Exit,
+    pub copies: Copies,
 }
 
 /// What a run has done.
+#[derive(Default)]
 pub(crate) struct Ran {
-    pub record: Record,
-    /// For each order, of which a race has two: its command's end, and how often it is stored.
-    pub exits: Vec<Exit>,
-    pub counts: Vec<usize>,
-    pub harm: Option<Harm>,
-    /// The time of the command alone.
+    pub requests: Vec<Request>,
+    /// A race has two.
+    pub orders: Vec<Placed>,
+    /// The times at which the command had ended, and `--settle`.
     pub took: Duration,
+    pub settled: Duration,
+    /// True if `--settle` has failed, and was run again.
+    pub has_settled_again: bool,
     pub is_quiet: bool,
-    /// The ports of nodes that the command has used past the front doors. Only a run without a case looks for them.
+    /// The ports of nodes that were used past the front doors. Only the baseline looks for them.
     pub bypassed: BTreeSet<String>,
+
+    pub effect: Effect,
+    pub differences: Vec<Difference>,
+    pub harm: Option<Harm>,
+    /// True if the command has succeeded, and a part of its work is not there.
+    pub lacks_work: bool,
+    /// The time at which the command had ended, and that of the last look at the data.
+    pub watched: Option<(Instant, Instant)>,
 }
 
 impl Ran {
     /// The place of the request that has got the failure.
     pub fn hit(&self) -> Option<usize> {
-        self.record.requests.iter().position(|request| request.failure.is_some())
+        self.requests.iter().position(|request| request.failure.is_some())
+    }
+
+    pub fn successes(&self) -> usize {
+        self.orders.iter().filter(|order| order.exit == Exit::Done).count()
+    }
+
+    /// The time from the command's end to the last look at the data.
+    pub fn waited(&self) -> Duration {
+        self.watched.map(|(since, until)| until - since).unwrap_or_default()
+    }
+
+    /// The time from the last read or write to the end of `--settle`.
+    pub fn silence(&self) -> Duration {
+        let last = self.requests.iter().filter(|it| it.kind > Kind::Rollback).map(|it| it.at).max();
+        self.settled.saturating_sub(last.unwrap_or_default())
+    }
+
+    pub fn has_hung(&self) -> bool {
+        self.orders.iter().any(|order| matches!(order.exit, Exit::Hung(_)))
+    }
+
+    /// True if a late answer has changed nothing.
+    pub fn has_waited(&self, baseline: &Baseline) -> bool {
+        let is_new = |it: &Request| {
+            it.has_timed_out || it.kind >= Kind::Write && !baseline.is_steady(it) && it.nth > 1
+        };
+        let is_as_usual = baseline.usual.counted(&self.requests).all(|(_, found, usual)| found == usual);
+        self.successes() > 0 && is_as_usual && !self.requests.iter().any(is_new)
     }
 
     /// The reason why the run does not show all that the application does.
-    fn incomplete(&self) -> Option<String> {
-        let hung = self.exits.iter().find(|exit| matches!(exit, Exit::Hung(_)));
+    pub fn incomplete(&self) -> Option<String> {
+        let hung = self.orders.iter().find(|order| matches!(order.exit, Exit::Hung(_)));
         let is_of_second_run = |request: &Request| request.is_of_second_run && request.kind != Kind::Setup;
-        if self.record.requests.len() >= REQUESTS_MAX {
+        if self.requests.len() >= REQUESTS_MAX {
             Some(format!("the command sent more than {REQUESTS_MAX} requests"))
-        } else if let Some(failure) = hung.and_then(Exit::failure) {
+        } else if let Some(failure) = hung.and_then(|order| order.exit.failure()) {
             Some(format!("the command {failure}"))
         } else if self.hit().is_none() {
-            Some(self.exits[0].failure().map_or("its request did not come".to_owned(), |it| {
+            Some(self.orders[0].exit.failure().map_or("its request did not come".to_owned(), |it| {
                 format!("before its request, the command {it}")
             }))
-        } else if self.exits.len() > 1 && !self.record.requests.iter().any(is_of_second_run) {
+        } else if self.orders.len() > 1 && !self.requests.iter().any(is_of_second_run) {
             Some("the second order sent nothing while the first stood still; the application needs a second worker".to_owned())
         } else {
             (!self.is_quiet).then(|| "requests went on after the command".to_owned())
@@ -82,226 +118,271 @@ impl Ran {
 
 pub(crate) struct Runner<'a> {
     pub ctx: &'a Context,
-    pub doors: Doors,
-    /// True if the SQL service is too good for races that depend on locks.
-    pub shares_locks: bool,
-    options: &'a Options,
-    buyer: Buyer<'a>,
-    judge: Judge<'a>,
-    /// An order's name is this mark, its number and an `x`, so that none is a part of another.
-    mark: String,
-    orders_made: u64,
-    scale: u32,
-}
-
-/// Runs the command, and notes each run in the trial's history.
-struct Buyer<'a> {
-    shell: Shell<'a>,
-    command: &'a str,
-    ledger: &'a Ledger,
-}
-
-impl Buyer<'_> {
-    async fn buy(&self, client: usize, order: &str) -> Res<Exit> {
-        let began = self.ledger.begin(client, "front door", "add", &order.into());
-        let exit = self.shell.run(self.command, order).await?;
-
-        // A command's last words may have a login, and stay out of the history.
-        let outcome = if exit == Exit::Done { Outcome::Yes } else { Outcome::Unknown };
-        let end = End { outcome, value: order.into(), error: None, cause: None, reusable: true };
-        self.ledger.end(client, "front door", began, &[ALL], &end);
-        Ok(exit)
-    }
-}
-
-/// Looks at the doors every `pause`, until `holds`.
-async fn watch(
-    doors: &mut Doors,
-    pause: Duration,
-    holds: impl Fn(&Look) -> bool,
-    is_over: &dyn Fn() -> bool,
-) -> Res<bool> {
-    while !is_over() {
-        if holds(&doors.order(Order::Look).await?) {
-            return Ok(true);
-        }
-        sleep(pause).await;
-    }
-    Ok(false)
+    pub options: &'a Options,
+    pub subject: &'a Subject,
+    pub stage: Stage<'a>,
+    pub gauge: Gauge<'a>,
+    pub naming: Naming,
+    pub baseline: Baseline,
+    pub census: Census,
+    pub strays: Strays,
+    /// The kinds of harm that have outlasted `--wait-limit`. They have decided the verdict, so later ones get a short wait.
+    pub proved: BTreeSet<Damage>,
+    pub orders_made: u64,
 }
 
 impl<'a> Runner<'a> {
     pub async fn new(trial: &'a Trial, options: &'a Options, subject: &'a Subject) -> Res<Runner<'a>> {
-        let (ctx, sql) = (&trial.ctx, Services::at(&trial.ctx.place)?.sql);
-        let shell = Shell { ctx, variables: &subject.variables, limit: options.command_limit };
+        let ctx = &trial.ctx;
+        let Login { user, password, .. } = Login::told(&ctx.place)?;
+        let mark = format!("sweep{}n", &home::secret()?[..10]);
+        let setup = Services::at(&ctx.place)?.sql.sweep_setup().to_owned();
+        let settings =
+            Settings { setup, mark: mark.clone(), late_by: options.late_by, login: [user, password] };
+
+        let shell = Shell {
+            dir: ctx.place.dir(),
+            variables: subject.variables.clone(),
+            limit: options.command_limit,
+            role: HELPER,
+        };
+        let gauge = Gauge::new(ctx, &mark);
+        let stage = Stage {
+            ctx,
+            options,
+            command: &subject.command,
+            ledger: &trial.ledger,
+            proxy: Proxy::new(Doors::direct(&ctx.place, settings).await?),
+            workers: (1..)
+                .zip(&options.workers)
+                .map(|(number, line)| Worker::new(&shell, number, line))
+                .collect(),
+            shell,
+            mark,
+            scale: cluster::timing_scale(&ctx.place, Slot::ALL[0]),
+        };
+
+        let (naming, baseline, census, strays, proved) = Default::default();
         Ok(Runner {
             ctx,
-            judge: Judge::new(ctx, options, &subject.orders).await?,
-            doors: Doors::direct(&ctx.place, sql.sweep_setup()).await?,
-            shares_locks: sql.shares_locks(),
             options,
-            buyer: Buyer { shell, command: &subject.command, ledger: &trial.ledger },
-            mark: format!("sweep{}n", &home::secret()?[..10]),
+            subject,
+            stage,
+            gauge,
+            naming,
+            baseline,
+            census,
+            strays,
+            proved,
             orders_made: 0,
-            scale: cluster::timing_scale(&ctx.place, Slot::ALL[0]),
         })
     }
 
-    /// Runs `--before` or `--settle` for each order, if it is given.
-    async fn help(&self, option: &str, line: Option<&str>, orders: &[String]) -> Res<()> {
-        let Some(line) = line else { return Ok(()) };
+    /// Tells the doors what has been learned.
+    pub async fn teach(&self) -> Res<()> {
+        self.stage.proxy.order(Order::Learn(self.naming.clone())).await.map(drop)
+    }
+
+    /// True if the user's own query or checks decide the verdict.
+    pub fn has_rules(&self) -> bool {
+        self.subject.orders.is_some() || self.options.has_checks()
+    }
+
+    /// True if a check or the effect can show the harm of a race.
+    pub fn judges_races(&self) -> bool {
+        self.options.has_checks() || !self.has_rules()
+    }
+
+    /// True if lost and doubled orders are found by their names.
+    pub fn counts_orders(&self) -> bool {
+        self.subject.orders.is_some() || !self.has_rules() && !self.baseline.usual.copies.is_empty()
+    }
+
+    /// The longest wait for a harm to pass.
+    pub fn patience(&self, damage: Damage) -> Duration {
+        if self.proved.contains(&damage) {
+            self.baseline.short_wait.min(self.options.wait_limit)
+        } else {
+            self.options.wait_limit
+        }
+    }
+
+    /// Reads the data, and returns the copies of all orders. `was_reset` is true just after `--before`.
+    pub async fn count(&mut self, requests: &[Request], was_reset: bool) -> Res<BTreeMap<u64, Copies>> {
+        let reading = self.gauge.read(requests).await?;
+        let mut all: BTreeMap<u64, Copies> = BTreeMap::new();
+        match &self.subject.orders {
+            None => all = reading.copies(&self.naming),
+            Some(query) => {
+                let sql = &mut self.gauge.sql;
+                let rows = if was_reset {
+                    sql.rows_if_defined(query).await?.unwrap_or_default()
+                } else {
+                    sql.rows(query).await?
+                };
+                for row in rows {
+                    for order in
+                        orders_in(row.join(" ").as_bytes(), &self.stage.mark).collect::<BTreeSet<_>>()
+                    {
+                        *all.entry(order).or_default().entry(Store::default()).or_default() += 1;
+                    }
+                }
+            }
+        }
+
+        self.census.note(&all, was_reset);
+        Ok(all)
+    }
+
+    pub async fn broken(&mut self, order: u64) -> Res<Option<Harm>> {
+        judge::broken(self.options, &mut self.gauge.sql, &self.stage.shell, &self.stage.name(order)).await
+    }
+
+    pub fn new_orders(&mut self, count: u64) -> Vec<u64> {
+        self.orders_made += count;
+        (self.orders_made + 1 - count..=self.orders_made).collect()
+    }
+
+    /// Runs `--before` for each order, if it is given.
+    pub async fn prepare(&mut self, orders: &[u64]) -> Res<()> {
+        let Some(line) = &self.options.before else { return Ok(()) };
         for order in orders {
-            if let Some(failure) = self.buyer.shell.run(line, order).await?.failure() {
-                return Err(Fail::state(
-                    format!("the command of {option} does not work"),
-                    format!("it {failure}"),
-                )
-                .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+            if let Some(failure) = self.stage.shell.run(line, &self.stage.name(*order)).await?.failure() {
+                return Err(Fail::state("the command of --before does not work", format!("it {failure}"))
+                    .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+            }
+        }
+        self.count(&[], true).await.map(drop)
+    }
+
+    /// Reads what the run has sent and left so far, and compares that with the usual.
+    pub async fn observe(&mut self, ran: &mut Ran, before: &Reading) -> Res<()> {
+        let mut copies = self.count(&ran.requests, false).await?;
+        ran.orders
+            .iter_mut()
+            .for_each(|order| order.copies = copies.remove(&order.number).unwrap_or_default());
+        ran.effect = self.gauge.now.effect_since(before, &self.naming);
+        ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
+
+        let (usual, naming) = (&self.baseline.usual, &self.naming);
+        ran.differences = Comparison { usual, naming, ran }.differences();
+        let comparison = Comparison { usual, naming, ran };
+        let harm =
+            if usual.copies.is_empty() { comparison.harm_in_trace() } else { comparison.harm_to_copies() };
+
+        ran.lacks_work = harm.as_ref().is_some_and(|harm| harm.damage == Damage::Lost);
+        ran.harm = harm.filter(|_| ran.is_quiet && (self.counts_orders() || !self.has_rules()));
+        Ok(())
+    }
+
+    /// Also runs the user's checks.
+    pub async fn judge(&mut self, ran: &mut Ran, before: &Reading) -> Res<()> {
+        self.observe(ran, before).await?;
+        for order in ran.orders.iter().filter(|_| ran.is_quiet) {
+            if ran.harm.is_none() {
+                ran.harm = self.broken(order.number).await?;
             }
         }
         Ok(())
     }
 
-    /// Returns false if requests keep coming.
-    async fn await_quiet(&mut self) -> Res<bool> {
-        let began = Instant::now();
-        loop {
-            let look = self.doors.order(Order::Look).await?;
-            if look.waiting.is_none() && look.idle >= QUIET {
-                return Ok(true);
-            } else if began.elapsed() > QUIET_MAX || look.requests >= REQUESTS_MAX {
-                return Ok(false);
+    /// Gives the workers more time. Returns false if the run has had the time `limit`, or no worker is left for it.
+    pub async fn wait_on(&self, ran: &mut Ran, limit: Duration) -> Res<bool> {
+        let waited = ran.waited();
+        if waited >= limit || self.stage.workers.iter().any(Worker::has_quit) {
+            return Ok(false);
+        }
+
+        sleep(LOOK_AGAIN).await;
+        if self.baseline.settle_works {
+            sleep(waited / 10).await;
+            self.stage.settle(ran.orders[0].number, true).await?;
+        }
+        ran.is_quiet = self.stage.await_quiet(self.baseline.quiet).await?;
+        ran.requests = self.stage.proxy.read().await?.requests;
+        Ok(true)
+    }
+
+    /// Ends a run, and returns the requests that have come since the last look at them.
+    pub async fn close(&mut self, ran: &Ran) -> Res<Vec<Request>> {
+        self.stage.shell.end_leftovers();
+        ran.orders.iter().for_each(|order| self.census.add(order.number, &order.copies));
+
+        let all = self.stage.proxy.take().await?.requests;
+        if ran.hit().is_some() || ran.successes() == ran.orders.len() && all.len() >= ran.requests.len() {
+            self.strays.book(&self.baseline.usual, &all, ran.successes());
+        }
+        let rest = all.into_iter().skip(ran.requests.len());
+        Ok(rest.filter(|_| self.options.check_commands.is_empty()).collect())
+    }
+
+    /// Runs the command for these orders. Also returns the data as it was before.
+    pub async fn perform(&mut self, orders: &[u64], fault: Option<Fault>) -> Res<(Ran, Reading)> {
+        self.gauge.next_run();
+        Ok((self.stage.perform(orders, fault, &self.baseline).await?, self.gauge.now.clone()))
+    }
+
+    /// The time for which a harm of a case is given the chance to pass. No other case runs meanwhile, so that
+    /// a job which is delivered again meets no second failure.
+    fn time_to_pass(&self, ran: &Ran) -> Duration {
+        match ran.harm.as_ref().map(|harm| harm.damage) {
+            _ if !self.baseline.works_later => Duration::ZERO,
+            Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
+            None if ran.lacks_work || !ran.differences.is_empty() && !self.has_rules() => {
+                self.baseline.short_wait
             }
-            sleep(QUIET.saturating_sub(look.idle).max(LOOK_SOON)).await;
+            _ => Duration::ZERO,
         }
     }
 
-    /// Runs the command once. It is given up when it has sent too many requests.
-    async fn buy_alone(&mut self, order: &str) -> Res<Vec<Exit>> {
-        let mut buying = pin!(self.buyer.buy(0, order));
-        loop {
-            if let Ok(exit) = tokio::time::timeout(LOOK_EVERY, &mut buying).await {
-                return Ok(vec![exit?]);
-            } else if self.doors.order(Order::Look).await?.requests >= REQUESTS_MAX {
-                return Ok(vec![Exit::Failed("too many requests".to_owned())]);
-            }
+    /// The harm if `--settle` has stood still after its failure, has claimed success, and has left work that was ready.
+    async fn stalled_settle(&mut self, ran: &mut Ran, before: &Reading) -> Res<Option<Harm>> {
+        let is_hit = ran.hit().is_some_and(|hit| ran.requests[hit].at > ran.took);
+        let silence = ran.silence();
+        let has_stalled = silence > self.baseline.silence + STALL && !ran.has_settled_again;
+        if !(self.baseline.settle_works && is_hit && ran.lacks_work && has_stalled) {
+            return Ok(None);
         }
+
+        self.stage.settle(ran.orders[0].number, true).await?;
+        self.observe(ran, before).await?;
+        let clause = format!(
+            "the command of --settle takes no more work for {}, and ends with exit code 0; its next run finds the job",
+            text::span(silence)
+        );
+        Ok((!ran.lacks_work).then(|| Damage::Stuck.told(clause)))
     }
 
-    /// Runs the command until the doors hold it, then a second one, and lets the first go on.
-    async fn race(&mut self, orders: &[String], pace: Pace) -> Res<Vec<Exit>> {
-        let (buyer, doors, scale) = (&self.buyer, &mut self.doors, self.scale);
-        let ended = [const { std::cell::Cell::new(false) }; 2];
-        let buy = async |client: usize| {
-            let exit = buyer.buy(client, &orders[client]).await;
-            ended[client].set(true);
-            exit
-        };
-
-        let second = async {
-            if !watch(doors, LOOK_SOON, |look| look.is_held, &|| ended[0].get()).await? {
-                return Ok(None);
-            }
-            let late = Instant::now() + 3 * pace.usual + SECOND_RUN_GRACE * scale;
-            let release = async {
-                let is_stuck = |look: &Look| pace.may_block && look.waiting > Some(LOCK_WAIT * scale);
-                let is_over = |look: &Look| ended[1].get() && look.waiting.is_none() && look.idle >= QUIET;
-                watch(doors, LOOK_SOON, |look| is_stuck(look) || is_over(look), &|| Instant::now() > late)
-                    .await?;
-                doors.order(Order::Release).await
-            };
-            tokio::try_join!(buy(1), release).map(|(exit, _)| Some(exit))
-        };
-        let (first, second) = tokio::try_join!(buy(0), second)?;
-        Ok([first].into_iter().chain(second).collect())
-    }
-
-    /// `Err` has a check that fails before the command has run.
-    pub async fn run(&mut self, case: Option<Case>, pace: Pace) -> Res<Result<Ran, Harm>> {
-        let is_race = case.is_some_and(|case| case.failure == Failure::Race);
-        let numbers = (self.orders_made + 1..).take(1 + usize::from(is_race));
-        let mut orders: Vec<String> = numbers.map(|number| format!("{}{number}x", self.mark)).collect();
-        self.orders_made += orders.len() as u64;
-
-        self.help("--before", self.options.before.as_deref(), &orders).await?;
-        if let Some(broken) = self.judge.broken(&self.buyer.shell, &orders[0]).await? {
-            shell::end_all(self.ctx);
+    /// Runs a case. `Err` has a check that fails before the command has run.
+    pub async fn run(&mut self, fault: Fault) -> Res<Result<Ran, Harm>> {
+        let orders = self.new_orders(1 + u64::from(fault.case.failure.is_race()));
+        self.prepare(&orders).await?;
+        if let Some(broken) = self.broken(orders[0]).await? {
+            self.stage.shell.end_leftovers();
             return Ok(Err(broken));
         }
 
-        let sockets = case.is_none().then(|| Sockets::now(self.ctx)).transpose()?;
-        self.doors.order(Order::Begin(case)).await?;
-        let began = Instant::now();
-        let exits =
-            if is_race { self.race(&orders, pace).await? } else { self.buy_alone(&orders[0]).await? };
-        let (took, is_quiet) = (began.elapsed(), self.await_quiet().await?);
-        let record = self.doors.take().await?;
-        let bypassed = sockets.map(|before| before.bypassed_since(&record.ports)).unwrap_or_default();
-        orders.truncate(exits.len());
-
-        if let Some(settle) = self.options.settle.as_deref().filter(|_| is_quiet) {
-            self.help("--settle", Some(settle), &orders).await?;
-            self.await_quiet().await?;
+        let (mut ran, before) = self.perform(&orders, Some(fault)).await?;
+        self.strays.note(&ran.requests[..ran.hit().unwrap_or(ran.requests.len())]);
+        if ran.hit().is_none() {
+            // The failure must not meet a later request.
+            self.stage.proxy.take().await?;
+            self.observe(&mut ran, &before).await?;
+            return self.close(&ran).await.map(|_| Ok(ran));
         }
-        let counts = self.judge.count(&orders).await?;
-        let harm =
-            if is_quiet { self.judge.harm(&self.buyer.shell, &orders, &counts, &exits).await? } else { None };
-        shell::end_all(self.ctx);
-        Ok(Ok(Ran { record, exits, counts, harm, took, is_quiet, bypassed }))
-    }
 
-    /// Runs a case. If its request does not come, or the command hangs, the application gets one run to recover, and a
-    /// second chance.
-    async fn reach(&mut self, case: Case, pace: Pace) -> Res<Result<Ran, Harm>> {
-        let first = self.run(Some(case), pace).await?;
-        if !first.as_ref().is_ok_and(|ran| ran.hit().is_none() || matches!(ran.exits[0], Exit::Hung(_))) {
-            return Ok(first);
+        self.judge(&mut ran, &before).await?;
+        if let Some(stalled) = self.stalled_settle(&mut ran, &before).await? {
+            ran.harm = Some(stalled);
         }
-        let _recovery = self.run(None, pace).await?;
-        self.run(Some(case), pace).await
-    }
+        let mut limit = self.time_to_pass(&ran);
+        while self.wait_on(&mut ran, limit).await? {
+            self.judge(&mut ran, &before).await?;
+            limit = self.time_to_pass(&ran);
+        }
 
-    /// Tries a case, and gives it its fate. A harm counts only if it comes a second time.
-    pub async fn try_case(&mut self, baseline: &Baseline, tried: &mut Tried) -> Res<()> {
-        self.buyer.ledger.note("aim", &tried.case.to_string());
-        let earlier = &baseline.requests[..tried.request.unwrap_or_default()];
-        let may_block = earlier.iter().any(|request| request.may_conflict || request.kind == Kind::Lock);
-        let pace = Pace { usual: baseline.took, may_block };
-
-        let ran = match self.reach(tried.case, pace).await? {
-            Ok(ran) => ran,
-            Err(broken) => {
-                (tried.fate, tried.why) = (
-                    Fate::NotReached,
-                    format!("before the run, {}; --before can reset the data", broken.clause()),
-                );
-                return Ok(());
-            }
-        };
-
-        let harm =
-            ran.harm.as_ref().filter(|_| ran.hit().is_some() && !matches!(ran.exits[0], Exit::Hung(_)));
-        let is_unconfirmed =
-            ran.exits.iter().zip(&ran.counts).any(|(exit, count)| *exit != Exit::Done && *count > 0);
-        (tried.fate, tried.why) = match (harm, ran.incomplete()) {
-            (Some(harm), _) => match self.reach(tried.case, pace).await? {
-                Ok(again) if again.harm.is_none() => {
-                    (Fate::NotReached, format!("in only one of two runs, {}", harm.clause()))
-                }
-                _ => (Fate::Harmful, harm.clause()),
-            },
-            (None, Some(why)) => (Fate::NotReached, why),
-            (None, None) if is_unconfirmed => {
-                (Fate::Unconfirmed, "the command failed, and its order is stored".to_owned())
-            }
-            (None, None) => (Fate::Sound, String::new()),
-        };
-        tried.ran = Some(ran).filter(|_| tried.fate == Fate::Harmful);
-        Ok(())
-    }
-
-    /// Lets the doors go. Returns the reasons why connections were not read, each with their number.
-    pub async fn finish(mut self) -> Res<BTreeMap<String, u64>> {
-        Ok(self.doors.take().await?.unread)
+        let has_lasted = ran.waited() >= self.options.wait_limit;
+        self.proved.extend(ran.harm.iter().map(|harm| harm.damage).filter(|_| has_lasted));
+        self.close(&ran).await.map(|_| Ok(ran))
     }
 }

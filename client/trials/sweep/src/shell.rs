@@ -1,24 +1,25 @@
 //! Runs the user's commands, and ends whatever they leave running.
 //!
-//! Each has a Unix session of its own, and a variable by which its descendants are found wherever they go.
+//! Each has a Unix session of its own, and a mark by which its descendants are found wherever they go.
 
 use plait_control::aim::plain;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::operation::{Stored, Undo};
+use plait_control::process::mark::{COMMAND, HELPER, Mark};
 use plait_control::{process, text};
-use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::os::fd::OwnedFd;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe::Receiver;
 use tokio::sync::watch;
 
-/// The variable that marks the commands. Its value is the cluster's directory.
-const MARK: &str = "PLAIT_SWEEP";
+/// `--settle` has this variable. Plait's own clients then stay out of the sweep, and make the file that it names.
+pub const ASIDE_VARIABLE: &str = "PLAIT_SWEEP_ASIDE";
 /// So much of the end of a command's output is kept.
 const KEPT_BYTES: usize = 4096;
 const LAST_WORDS_CHARS_MAX: usize = 200;
@@ -46,10 +47,14 @@ impl Exit {
     }
 }
 
-pub(crate) struct Shell<'a> {
-    pub ctx: &'a Context,
-    pub variables: &'a [(&'static str, String)],
+#[derive(Clone)]
+pub(crate) struct Shell {
+    /// The cluster's directory.
+    pub dir: PathBuf,
+    pub variables: Vec<(&'static str, String)>,
     pub limit: Duration,
+    /// The role that its processes are marked with.
+    pub role: u8,
 }
 
 /// Reads a pipe to its end, and keeps the last bytes.
@@ -63,12 +68,26 @@ async fn keep_end(mut output: Receiver, kept: watch::Sender<Vec<u8>>) {
     }
 }
 
-impl Shell<'_> {
+impl Shell {
+    pub fn mark(&self) -> Mark {
+        Mark::of_sweep(&self.dir)
+    }
+
+    pub fn in_role(&self, role: u8) -> Shell {
+        Shell { role, ..self.clone() }
+    }
+
+    /// Kills the processes that the commands of a run have left.
+    pub fn end_leftovers(&self) {
+        self.mark().kill(|role| [HELPER, COMMAND].contains(&role));
+    }
+
     fn start(&self, line: &str, order: &str) -> io::Result<(tokio::process::Child, Receiver)> {
         let (output, writer) = io::pipe()?;
         let mut command = std::process::Command::new("/bin/sh");
         command.args(["-c", line]).envs(self.variables.iter().cloned());
-        command.env("PLAIT_ORDER", order).env(MARK, self.ctx.place.dir());
+        command.env("PLAIT_ORDER", order);
+        self.mark().give(&mut command, self.role);
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
         process::in_new_session(&mut command);
 
@@ -84,9 +103,7 @@ impl Shell<'_> {
         let reader = tokio::spawn(keep_end(output, kept));
 
         let Ok(status) = tokio::time::timeout(self.limit, child.wait()).await else {
-            let group = child.id().and_then(|id| rustix::process::Pid::from_raw(id as i32));
-            // The child is not yet waited for, so the group is still its own.
-            let _ = group.map(|group| rustix::process::kill_process_group(group, Signal::KILL));
+            self.mark().kill(|role| role == self.role);
             return Ok(Exit::Hung(self.limit));
         };
         let status = status.map_err(unfit)?;
@@ -106,11 +123,6 @@ impl Shell<'_> {
     }
 }
 
-/// Kills all processes that the commands have left.
-pub(crate) fn end_all(ctx: &Context) {
-    process::kill_marked(MARK, &ctx.place.dir());
-}
-
 /// Ends the commands of a sweep that has failed, or was killed.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct EndCommands {}
@@ -121,7 +133,7 @@ impl Stored for EndCommands {
 
 impl Undo for EndCommands {
     async fn undo(self, ctx: &Context) -> Res<String> {
-        end_all(ctx);
+        Mark::of_sweep(&ctx.place.dir()).kill(|_| true);
         Ok(String::new())
     }
 }

@@ -1,26 +1,27 @@
 //! The verdict on a sweep, and its document.
 
-use crate::Options;
 use crate::baseline::Baseline;
 use crate::cases::{Fate, Tried};
+use crate::effect::{Aspect, signed};
 use crate::finding::{self, Finding};
-use plait_control::aim::{Failure, Kind};
+use crate::review::Group;
+use crate::runs::Runner;
+use plait_control::aim::Failure;
 use plait_control::fail::Res;
-use plait_control::text::{count, counted};
+use plait_control::text::{count, counted, span};
 use plait_trial::preset::SCHEMA;
 use plait_trial::{Ended, Trial, Verdict};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::time::Duration;
 
-const OUTSIDE: &str = "stale reads, lost writes of the cache, files, and two failures at once";
-
-/// The numbers of cases. `tried` includes `harmful` and `unconfirmed`.
+/// The numbers of cases. `tried` includes `harmful`, `unconfirmed` and `differing`.
 #[derive(Debug, Clone, Copy, Serialize)]
 pub struct Counts {
     pub tried: u64,
     pub harmful: u64,
     pub unconfirmed: u64,
+    pub differing: u64,
     pub left_out: u64,
     pub not_reached: u64,
     pub not_tried: u64,
@@ -32,6 +33,11 @@ pub struct Swept {
     pub findings: Vec<Finding>,
     /// The cases in which the command failed although its order is stored, as clauses.
     pub unconfirmed: Vec<String>,
+    /// The cases whose order was stored only after its run, as clauses.
+    pub stored_late: Vec<String>,
+    /// The effect of a run without a fault, and the other effects that are no findings.
+    pub usual: Vec<String>,
+    pub differences: Vec<Group>,
     /// The failures that this sweep does not make.
     pub outside: String,
 }
@@ -42,28 +48,12 @@ pub(crate) fn said(baseline: &Baseline, tried: &Tried) -> String {
     tried.request.map_or_else(|| tried.case.to_string(), clause)
 }
 
-fn doubts(
-    trial: &Trial,
-    baseline: &Baseline,
-    cases: &[Tried],
-    unread: &BTreeMap<String, u64>,
-) -> Vec<String> {
+fn doubts_of_cases(trial: &Trial, baseline: &Baseline, cases: &[Tried], groups: &[Group]) -> Vec<String> {
     let mut doubts = Vec::new();
-    let advice = "let it connect as `plait env` says";
-    if baseline.requests.iter().all(|request| request.kind == Kind::Setup) {
-        doubts.push(format!("no request of the command came through the front doors; {advice}"));
-    } else if !baseline.requests.iter().any(|request| request.commits && baseline.is_steady(request)) {
-        doubts.push(format!("no write that each run sends came through the front doors; {advice}"));
-    }
-    doubts.extend(
-        baseline
-            .bypassed
-            .iter()
-            .map(|port| format!("{port} was used, where no failure can be aimed; {advice}")),
-    );
-    doubts.extend(
-        unread.iter().map(|(why, n)| format!("{} could not be read: {why}", counted(*n, "connection"))),
-    );
+    let open = || groups.iter().filter(|group| group.is_open());
+    doubts.extend(open().next().map(|first| {
+        format!("{} to review, such as: {}", counted(open().count() as u64, "effect"), first.effect)
+    }));
 
     for (fate, what) in
         [(Fate::NotReached, "not reached"), (Fate::OutOfTime, "not tried"), (Fate::NeedsGalera, "not tried")]
@@ -87,17 +77,38 @@ fn doubts(
     doubts
 }
 
+/// What the sweep has not tried. `window` is the time for which it has awaited requests after a run.
+fn outside(runner: &Runner<'_>, window: Duration) -> String {
+    let (options, baseline) = (runner.options, &runner.baseline);
+    let parts = [
+        (!runner.judges_races(), "races, which need a check".to_owned()),
+        (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
+        (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
+        (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
+        (
+            baseline.warming_writes > 0,
+            format!("{} of the first run only", counted(baseline.warming_writes as u64, "write")),
+        ),
+        (true, format!("time-outs over {}", span(options.late_by))),
+        (true, format!("work after a pause of {}", span(window))),
+        (true, "files, and two failures at once".to_owned()),
+    ];
+    parts.into_iter().filter(|(applies, _)| *applies).map(|(_, part)| part).collect::<Vec<_>>().join("; ")
+}
+
 /// Writes the verdict and the report.
-pub(crate) fn finish(
+pub(crate) async fn finish(
     trial: &Trial,
-    options: &Options,
-    baseline: &Baseline,
+    runner: &Runner<'_>,
     cases: &[Tried],
-    unread: &BTreeMap<String, u64>,
+    differences: Vec<Group>,
+    mut doubts: Vec<String>,
 ) -> Res<Swept> {
+    let (options, baseline) = (runner.options, &runner.baseline);
     let of = |fates: &[Fate]| cases.iter().filter(|tried| fates.contains(&tried.fate)).count() as u64;
     let counts = Counts {
-        tried: of(&[Fate::Sound, Fate::Unconfirmed, Fate::Harmful]),
+        tried: of(&[Fate::Sound, Fate::Unconfirmed, Fate::Harmful, Fate::Differs]),
+        differing: of(&[Fate::Differs]),
         harmful: of(&[Fate::Harmful]),
         unconfirmed: of(&[Fate::Unconfirmed]),
         left_out: of(&[Fate::LeftOut]),
@@ -107,28 +118,51 @@ pub(crate) fn finish(
     let findings = finding::findings(&trial.ctx, options, baseline, cases);
     let unconfirmed = cases.iter().filter(|tried| tried.fate == Fate::Unconfirmed);
     let unconfirmed: Vec<String> = unconfirmed.map(|tried| said(baseline, tried)).collect();
+    let stored_late = cases.iter().filter(|tried| tried.is_late && tried.fate == Fate::Sound);
+    let stored_late: Vec<String> = stored_late.map(|tried| said(baseline, tried)).collect();
+    let shown = baseline
+        .usual
+        .effect
+        .iter()
+        .filter(|(it, _)| it.aspect == Aspect::Rows || !baseline.usual.grows(&it.store));
+    let usual: Vec<String> =
+        shown.map(|(measure, amount)| format!("{measure} {}", signed(*amount))).collect();
 
-    let has_checks = options.checks.len() + options.check_commands.len() > 0;
-    let checks = if has_checks { ", and each check held" } else { "" };
-    let outside =
-        if has_checks { OUTSIDE.to_owned() } else { format!("races, which need a check; {OUTSIDE}") };
+    let kept = match (runner.subject.orders.is_some(), options.has_checks()) {
+        (true, true) => "no order was lost or doubled, and each check held",
+        (true, false) => "no order was lost or doubled",
+        (false, true) => "each check held",
+        (false, false) => "no write was lost or doubled",
+    };
+    let outside = outside(runner, runner.window().await?);
+    doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {
-        kept: format!("in {} no order was lost or doubled{checks}", counted(counts.tried, "case")),
+        kept: format!("in {} {kept}", counted(counts.tried, "case")),
         violations: findings.iter().map(violation).collect(),
-        doubts: doubts(trial, baseline, cases, unread),
+        doubts,
     };
 
     let recorded = baseline
         .requests
         .iter()
-        .map(|it| json!({ "service": it.service, "shape": it.shape, "nth": it.nth, "kind": it.kind }));
+        .map(|it| json!({ "service": it.service, "shape": it.shape, "nth": it.nth, "kind": it.kind, "commits": it.subject }));
     let each = cases.iter().map(|it| {
         json!({ "case": it.case.to_string(), "request": it.request, "failure": it.case.failure, "fate": it.fate, "why": it.why })
     });
     let own = json!({
         "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "outside": outside, "failures": Failure::SWEPT,
+        "usual": usual, "differences": differences, "stored_late": stored_late, "measuring_s": runner.gauge.spent.as_secs_f64(),
         "recorded": recorded.collect::<Value>(), "cases": each.collect::<Value>(),
     });
-    Ok(Swept { ended: trial.finish(SCHEMA, verdict, own)?, counts, findings, unconfirmed, outside })
+    Ok(Swept {
+        ended: trial.finish(SCHEMA, verdict, own)?,
+        counts,
+        findings,
+        unconfirmed,
+        stored_late,
+        usual,
+        differences,
+        outside,
+    })
 }

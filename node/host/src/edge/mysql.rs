@@ -14,7 +14,6 @@ mod kill;
 mod login;
 mod slow_log;
 mod timing;
-pub mod tls;
 pub mod traffic;
 
 use super::accept::Door;
@@ -31,6 +30,7 @@ use columns::{Shape, column};
 use kill::Kill;
 
 use plait_base::{ClusterId, Slot};
+use plait_proto::tls::Socket;
 use plait_sql::{self as store, Charset};
 use plait_wire::mysql::{Cell, Column, Command, Connection, Event, Hello, Okay, Param, Stored, auth};
 use std::cell::RefCell;
@@ -41,7 +41,6 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
 use std::time::Duration;
-use tls::Socket;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::sync::{Semaphore, mpsc};
 use tokio::task::JoinSet;
@@ -73,6 +72,11 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let plain = MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host);
     let slow_log = shared.lines.clone().map(|lines| (lines, data_dir.join(SLOW_LOG)));
     task::spawn_in(tasks, MysqlDoor { tls: shared.sql_tls.clone(), slow_log, ..plain }.serve(door));
+}
+
+/// The server's side of TLS. `None` if it is off.
+pub fn acceptor(sql: &crate::config::Sql) -> Result<Option<TlsAcceptor>, String> {
+    if sql.tls { plait_proto::tls::acceptor(&sql.tls_cert, &sql.tls_key) } else { Ok(None) }
 }
 
 /// State that all connections share.

@@ -13,11 +13,13 @@ use crate::inbox::{Control, Doors};
 use crate::net::Net;
 use crate::task;
 use plait_base::Slot;
+use plait_proto::doors::ANNOUNCED_PRIMARY_FILE;
 use plait_replica::cache::args::{Args, is};
 use plait_replica::cache::{Pipeline, glob};
 use plait_wire::resp::{Commands, Limits, Parser, Reply};
 use std::collections::BTreeSet;
 use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -44,6 +46,8 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
         replicas: shared.config.cache.replicas.clone(),
+        announced: Path::new(shared.config.listen.admin.trim_start_matches(plait_proto::local::SCHEME))
+            .with_file_name(ANNOUNCED_PRIMARY_FILE),
         listen: shared.config.listen.doors["sentinel"].clone(),
         answer_timeout: shared.config.host.answer_timeout,
     });
@@ -75,6 +79,7 @@ struct Sentinel {
     /// Each node's two cache addresses: `primaries` forwards to the primary, and `replicas` reads the local copy.
     primaries: [String; 3],
     replicas: [String; 3],
+    announced: PathBuf,
     listen: String,
     answer_timeout: Duration,
 }
@@ -191,7 +196,8 @@ impl Sentinel {
         match word.as_slice() {
             b"get-master-addr-by-name" => match leader.filter(|_| named) {
                 Some(leader) => {
-                    let (host, port) = parts(&self.primaries[leader.at()]);
+                    let address = self.address_of_primary(leader);
+                    let (host, port) = parts(&address);
                     out.array(2);
                     out.bulk(host.as_bytes());
                     out.bulk(port.as_bytes());
@@ -248,8 +254,12 @@ impl Sentinel {
         format!("{host}:{}", own + u16::from(slot.get()) - u16::from(self.me.get()))
     }
 
+    fn address_of_primary(&self, leader: Slot) -> String {
+        std::fs::read_to_string(&self.announced).unwrap_or_else(|_| self.primaries[leader.at()].clone())
+    }
+
     fn primary(&self, leader: Slot, out: &mut Reply) {
-        self.describe(&self.primaries[leader.at()], "master", leader, out);
+        self.describe(&self.address_of_primary(leader), "master", leader, out);
     }
 
     fn describe(&self, address: &str, flags: &str, slot: Slot, out: &mut Reply) {

@@ -33,15 +33,17 @@ pub fn packet_bytes(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-/// Takes the offers of TLS and compression out of a server's greeting. Any other payload stays as it is.
-pub fn offer_plain(greeting: &mut [u8]) {
+/// Takes the offer of compression out of a server's greeting, and that of TLS unless it `keeps_tls`. Any other payload
+/// stays as it is.
+pub fn offer_readable(greeting: &mut [u8], keeps_tls: bool) {
+    let hiding = if keeps_tls { HIDING & !cap::SSL } else { HIDING };
     let Some(version_end) = greeting.iter().position(|byte| *byte == 0).filter(|_| greeting[0] == 10) else {
         return;
     };
 
     // The id, a part of the salt and a filler follow the version. Three other bytes lie between the flags' halves.
     let low = version_end + 14;
-    for (at, hiding) in [low, low + 1, low + 5, low + 6].into_iter().zip(HIDING.to_le_bytes()) {
+    for (at, hiding) in [low, low + 1, low + 5, low + 6].into_iter().zip(hiding.to_le_bytes()) {
         if let Some(flags) = greeting.get_mut(at) {
             *flags &= !hiding;
         }
@@ -100,6 +102,10 @@ pub struct Following {
     pub error: Option<u16>,
     /// The id of a statement that was prepared.
     pub statement: Option<u32>,
+    /// The number of its parameters.
+    pub parameters: u16,
+    /// The number of rows that were returned or affected.
+    pub rows: u64,
 }
 
 impl Following {
@@ -113,12 +119,20 @@ impl Following {
             com::STATISTICS => Part::Text,
             _ => Part::First,
         };
-        Some(Following { terms, part, status: None, error: None, statement: None })
+        Some(Following { terms, part, status: None, error: None, statement: None, parameters: 0, rows: 0 })
     }
 
     /// Follows the answer to a client's first packet.
     pub fn login(terms: Terms) -> Following {
-        Following { terms, part: Part::Login, status: None, error: None, statement: None }
+        Following {
+            terms,
+            part: Part::Login,
+            status: None,
+            error: None,
+            statement: None,
+            parameters: 0,
+            rows: 0,
+        }
     }
 
     /// Reads the payload of the server's next packet. `None` if it breaks the protocol.
@@ -145,7 +159,11 @@ impl Following {
             Part::EndOfColumns if fields.u32()? >> 16 & u32::from(CURSOR_EXISTS) != 0 => {
                 return Some(Turn::Over);
             }
-            Part::EndOfColumns | Part::Rows => Part::Rows,
+            Part::EndOfColumns => Part::Rows,
+            Part::Rows => {
+                self.rows = self.rows.saturating_add(1);
+                Part::Rows
+            }
             Part::Text => return Some(Turn::Over),
         };
         Some(if self.part == Part::Descriptions(0) { Turn::Over } else { Turn::Server })
@@ -168,8 +186,10 @@ impl Following {
 
     fn prepared(&mut self, mut fields: Fields) -> Option<Part> {
         self.statement = Some(fields.u32()?);
+        let columns = fields.u16()?;
+        self.parameters = fields.u16()?;
         let packets = |count: u16| usize::from(count) + usize::from(count > 0 && self.terms.has_eof);
-        Some(Part::Descriptions(packets(fields.u16()?) + packets(fields.u16()?)))
+        Some(Part::Descriptions(packets(columns) + packets(self.parameters)))
     }
 
     /// Reads the end of a result. An old EOF has the warnings before its flags, and an OK has two numbers there.
@@ -177,7 +197,8 @@ impl Following {
         if is_old_eof {
             fields.u16()?;
         } else {
-            fields.lenenc().and(fields.lenenc())?;
+            self.rows = self.rows.saturating_add(fields.lenenc()?);
+            fields.lenenc()?;
         }
 
         let flags = fields.u16()?;
@@ -246,7 +267,9 @@ mod tests {
             out
         };
         let mut offered = greeting(true);
-        offer_plain(&mut offered);
+        offer_readable(&mut offered, true);
+        assert_eq!(offered, greeting(true));
+        offer_readable(&mut offered, false);
         assert_eq!(offered, greeting(false));
     }
 }

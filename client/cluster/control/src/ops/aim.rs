@@ -23,9 +23,11 @@ fn command(aim: &Aim) -> String {
 }
 
 pub async fn make(ctx: &Context, aim: Aim) -> Res<Done> {
-    if (aim.failure, aim.service) == (Failure::Conflict, Service::Cache) {
+    let is_galeras =
+        matches!(aim.failure, Failure::Conflict | Failure::AmbiguousCommit | Failure::AmbiguousRollback);
+    if is_galeras && aim.service == Service::Cache {
         return Err(Fail::usage(
-            "a command of the cache can't get a conflict",
+            "a command of the cache can't get a conflict or error 1180",
             "only Galera's transactions can",
         )
         .next("leave --cache out, or take another failure"));

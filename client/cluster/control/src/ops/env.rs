@@ -35,6 +35,7 @@ pub fn variables(ctx: &Context) -> Res<Vec<(&'static str, String)>> {
         ),
         ("REDIS_URL", format!("redis://{cache}127.0.0.1:{}/0", block.front(&doors::CACHE_FRONT))),
         ("PLAIT_SQL", format!("127.0.0.1:{}", block.door())),
+        ("PLAIT_SQL_READER", format!("127.0.0.1:{}", block.reader())),
         ("PLAIT_SQL_NODES", list(&|s| block.sql(s))),
         ("PLAIT_CACHE_NODES", list(&|s| block.port(&doors::CACHE, s))),
         ("PLAIT_REPLICA_NODES", list(&|s| block.port(&doors::REPLICA, s))),

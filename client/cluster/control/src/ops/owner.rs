@@ -7,6 +7,7 @@ use super::down;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
+use crate::process::mark::Mark;
 use crate::process::{self, Process};
 use crate::programs::sibling;
 
@@ -16,8 +17,6 @@ use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-/// The variable that the command of `plait run` has, and so all its descendants. Its value is the private directory.
-pub const RUN_VARIABLE: &str = "PLAIT_RUN";
 /// Time between two looks at whether the cluster still has this owner.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -70,7 +69,8 @@ pub fn appoint(place: &Place, owner: Process, removal: Removal) -> Res<Child> {
 
     let plait = sibling("plait")?;
     let mut reaper = Command::new(&plait);
-    reaper.args(["reap", "--name", &place.name, "--data-dir"]).arg(&place.home).env_remove(RUN_VARIABLE);
+    reaper.args(["reap", "--name", &place.name, "--data-dir"]).arg(&place.home);
+    Mark::of_run(&place.home).withhold(&mut reaper);
     reaper.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).current_dir("/");
     process::in_new_session(&mut reaper);
     reaper.spawn().map_err(|e| Fail::unfit(format!("can't start {}", plait.display()), e.to_string()))
@@ -99,7 +99,7 @@ pub async fn end(ctx: &Context, removal: Removal) -> Res<()> {
     }
 
     let home = &ctx.place.home;
-    process::kill_marked(RUN_VARIABLE, home);
+    Mark::of_run(home).kill(|_| true);
     for name in home::names(home) {
         down::down(&ctx.at(Place::new(home.clone(), &name)?), true).await?;
     }

@@ -14,7 +14,7 @@ use std::io;
 const ADDED_BYTES_MIN: u64 = 16 << 20;
 
 /// Connects and logs in. A server that refuses the password refuses the next command too, and says why.
-pub(super) async fn open(place: &Place, port: u16) -> io::Result<AsyncConnection> {
+pub async fn open(place: &Place, port: u16) -> io::Result<AsyncConnection> {
     let mut connection = AsyncConnection::open(local(port)).await?;
     if let Some(password) = Login::of_cache(place).map_err(io::Error::other)? {
         connection.ask(&["AUTH", &password]).await?;

@@ -5,7 +5,8 @@ use super::{Supervisor, log};
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use crate::task::spawn_local;
-use plait_aim::{Aim, Failure, Fired, Order, Service, Taps};
+use crate::{home, ports};
+use plait_aim::{Aim, Failure, Fired, Order, Service, Settings, Taps};
 use plait_library::LinkRule;
 use plait_proto::doors;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -77,13 +78,21 @@ impl Supervisor {
         let _ = rest.await;
     }
 
-    /// Serves a sweep until it leaves, however it does so. `setup` is a statement for each SQL session.
-    pub(super) async fn serve_sweep(&self, setup: String, read: OwnedReadHalf, mut write: OwnedWriteHalf) {
+    /// Serves a sweep until it leaves, however it does so.
+    pub(super) async fn serve_sweep(
+        &self,
+        settings: Settings,
+        read: OwnedReadHalf,
+        mut write: OwnedWriteHalf,
+    ) {
         if self.check_no_sweep().is_err() || self.read().place.is_attached() {
             return;
         }
         let close_doors = || self.close_door(Service::Sql) + self.close_door(Service::Cache);
-        self.aims.taps.begin_sweep(setup, close_doors());
+        let announced = self.read().place.run().join(doors::ANNOUNCED_PRIMARY_FILE);
+        let front = ports::local(self.block().front(&doors::CACHE_FRONT));
+        home::replace(&announced, &front.to_string()).unwrap_or_else(|fail| log(&fail.what));
+        self.aims.taps.begin_sweep(settings, close_doors());
 
         let (mut lines, mut order) = (BufReader::new(read).lines(), Some(Order::Look));
         while let Some(asked) = order {
@@ -96,6 +105,7 @@ impl Supervisor {
 
         // No session keeps the sweep's settings.
         self.aims.taps.end_sweep();
+        home::remove(&announced).unwrap_or_else(|fail| log(&fail.what));
         close_doors();
     }
 }

@@ -27,6 +27,7 @@ use std::cell::{Cell, RefCell};
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{ReadHalf, WriteHalf};
@@ -72,7 +73,7 @@ struct Open {
 }
 
 /// Listens on all forwarding doors of the cluster.
-pub(super) fn bind(block: Block) -> Res<Vec<(Passage, TcpListener)>> {
+pub(super) fn bind(block: Block) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
         Kind::Served => None,
@@ -84,14 +85,15 @@ pub(super) fn bind(block: Block) -> Res<Vec<(Passage, TcpListener)>> {
     };
     passages
         .map(|passage| {
-            let port = block.front(passage.door);
-            let listener = bind(port).map_err(|_| block.refusal(passage.door.title, port))?;
-            Ok((passage, listener))
+            let reader = std::ptr::eq(passage.to, &doors::SQL).then(|| block.reader());
+            let ports = [block.front(passage.door)].into_iter().chain(reader);
+            let listeners = ports.map(|port| bind(port).map_err(|_| block.refusal(passage.door.title, port)));
+            Ok((passage, listeners.collect::<Res<_>>()?))
         })
         .collect()
 }
 
-pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpListener) {
+pub(super) async fn run(supervisor: Supervisor, passage: Passage, listeners: Vec<TcpListener>) {
     let routes = watch::Sender::new(Routes::new(std::ptr::eq(passage.to, &doors::CACHE)));
     let door =
         Rc::new(Open { supervisor, passage, routes, ended: watch::Sender::new([0; 3]), scale: Cell::new(1) });
@@ -102,7 +104,14 @@ pub(super) async fn run(supervisor: Supervisor, passage: Passage, listener: TcpL
     loop {
         // Once the connection limit is reached, new connections wait in the kernel's queue.
         let place = places.clone().acquire_owned().await.expect("it is never closed");
-        match listener.accept().await {
+        let accept = |context: &mut std::task::Context| {
+            listeners
+                .iter()
+                .map(|listener| listener.poll_accept(context))
+                .find(Poll::is_ready)
+                .unwrap_or(Poll::Pending)
+        };
+        match std::future::poll_fn(accept).await {
             Ok((client, _)) => {
                 let door = Rc::clone(&door);
                 spawn_local(async move {

@@ -53,7 +53,7 @@ async fn serve(supervisor: Supervisor, stream: UnixStream, end: mpsc::Sender<&'s
     let read = reader.into_inner().into_inner();
     match asked {
         Ok(Ask::Watch) => return watch(&supervisor, read, write).await,
-        Ok(Ask::Sweep { setup }) => return supervisor.serve_sweep(setup, read, write).await,
+        Ok(Ask::Sweep { settings }) => return supervisor.serve_sweep(settings, read, write).await,
         _ => {}
     }
     let down = matches!(asked, Ok(Ask::Down));

@@ -78,7 +78,7 @@ pub enum Ask {
     },
     /// Lets this connection direct the front doors for as long as it lasts. See [`Doors`].
     Sweep {
-        setup: String,
+        settings: plait_aim::Settings,
     },
     /// Undoes one fault, or all (`None`).
     Heal {

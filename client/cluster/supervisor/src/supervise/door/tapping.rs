@@ -1,11 +1,14 @@
 //! Hands a door's connection to a tap, which reads its requests and can make one fail.
 
 use super::{LOGIN_BYTES, Open};
+use crate::cluster::started_with;
+use crate::process::mark::{COMMAND, HELPER, Mark};
 use crate::slot::Slot;
 use plait_aim::sql::Begun;
-use plait_aim::{Connection, Ending, Service};
+use plait_aim::{Client, Connection, Ending, Origin, Service};
 use plait_proto::doors;
 use plait_proto::relay::Carried;
+use plait_proto::tls::{self, TlsAcceptor};
 use std::cell::RefCell;
 use std::task::Poll;
 use tokio::net::TcpStream;
@@ -21,7 +24,7 @@ impl Open {
 
     /// True while new connections belong to the second run of a race.
     pub(super) fn is_for_second_run(&self) -> bool {
-        self.service() == Service::Sql && self.supervisor.aims.taps.is_held()
+        self.service() == Service::Sql && self.supervisor.aims.taps.is_racing()
     }
 
     /// Replaces the main node by another one for the second run of a race, as a second web server would have.
@@ -41,6 +44,25 @@ impl Open {
         let _ = self.supervisor.aims.hidden.subscribe().changed().await;
     }
 
+    /// A tap shows a client the certificate that this node would.
+    fn acceptor(&self, slot: Slot) -> Option<TlsAcceptor> {
+        let file = |name| started_with(&self.supervisor.read().place, slot, &["sql", name]);
+        tls::acceptor(&file("tls_cert")?, &file("tls_key")?).ok()?
+    }
+
+    fn origin(&self, client: &TcpStream, node: &TcpStream) -> std::io::Result<Origin> {
+        let (from, to) = (client.peer_addr()?.port(), client.local_addr()?.port());
+        let role = || Mark::of_sweep(&self.supervisor.read().place.dir()).role_of_client(from, to);
+        let client = match self.supervisor.aims.taps.tells_clients_apart().then(role).flatten() {
+            None | Some(HELPER) => Client::Other,
+            Some(COMMAND) => Client::Command,
+            Some(worker) => Client::Worker(worker),
+        };
+
+        let is_for_reader = to == self.supervisor.block().reader();
+        Ok(Origin { service: self.service(), client, is_for_reader, port: node.local_addr()?.port() })
+    }
+
     pub(super) async fn tap(
         &self,
         client: &mut TcpStream,
@@ -48,15 +70,15 @@ impl Open {
         slot: Slot,
         begun: Option<Begun>,
     ) -> std::io::Result<Carried> {
-        let (supervisor, port) = (&self.supervisor, node.local_addr()?.port());
+        let supervisor = &self.supervisor;
         let connection = Connection::new(
             &supervisor.aims.taps,
-            port,
+            self.origin(client, &node)?,
             Box::new(move |fired| Box::pin(supervisor.clone().fire(fired, slot))),
         );
 
         let ending = match self.service() {
-            Service::Sql => plait_aim::sql::carry(connection, client, node, begun).await,
+            Service::Sql => plait_aim::sql::carry(connection, client, node, begun, self.acceptor(slot)).await,
             Service::Cache => plait_aim::cache::carry(connection, client, node).await,
         };
         Ok(if ending == Ending::NodeLeft { Carried::Closed } else { Carried::Left })

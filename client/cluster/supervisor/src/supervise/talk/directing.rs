@@ -3,7 +3,7 @@
 use super::{Ask, down};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
-use plait_aim::{Look, Order, Record};
+use plait_aim::{Look, Order, Plan, Record, Settings};
 use plait_proto::local;
 use serde::Serialize;
 use std::time::Duration;
@@ -16,14 +16,14 @@ const ANSWER_MAX: Duration = Duration::from_secs(30);
 pub struct Doors(BufReader<UnixStream>);
 
 impl Doors {
-    /// Closes the doors' connections, and lets them read the new ones. Each SQL session begins with `setup`.
-    pub async fn direct(place: &Place, setup: &str) -> Res<Doors> {
+    /// Closes the doors' connections, and lets them read the new ones.
+    pub async fn direct(place: &Place, settings: Settings) -> Res<Doors> {
         let mut doors =
             Doors(BufReader::new(local::connect(&place.socket()).await.map_err(|_| down(place))?));
-        doors.exchange(&Ask::Sweep { setup: setup.to_owned() }).await.map(|_| doors)
+        doors.exchange(&Ask::Sweep { settings }).await.map(|_| doors)
     }
 
-    async fn exchange(&mut self, question: &impl Serialize) -> Res<(Look, Option<Record>)> {
+    async fn exchange(&mut self, question: &impl Serialize) -> Res<(Look, Record)> {
         let (line, mut answer) =
             (serde_json::to_string(question).expect("a question is JSON") + "\n", String::new());
         let talk = async {
@@ -43,8 +43,13 @@ impl Doors {
         Ok(self.exchange(&order).await?.0)
     }
 
-    /// Ends the present run, and returns its requests.
-    pub async fn take(&mut self) -> Res<Record> {
-        Ok(self.exchange(&Order::Take).await?.1.unwrap_or_default())
+    /// Begins a run, and returns the record of the one before it.
+    pub async fn begin(&mut self, plan: Plan) -> Res<Record> {
+        Ok(self.exchange(&Order::Begin(plan)).await?.1)
+    }
+
+    /// Returns the record of the present run so far.
+    pub async fn read(&mut self) -> Res<Record> {
+        Ok(self.exchange(&Order::Read).await?.1)
     }
 }

@@ -2,23 +2,21 @@
 //!
 //! Invariant: bytes that a client sent behind its request for TLS go into the handshake, and never into the session.
 
-use crate::config::Sql;
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio_rustls::TlsAcceptor;
+pub use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::{ProtocolVersion, ServerConfig, ServerConnection};
 use tokio_rustls::server::TlsStream;
 
-/// Reads the files that `sql.tls_cert` and `sql.tls_key` name. `None` if TLS is off, or no file is named.
-pub fn acceptor(sql: &Sql) -> Result<Option<TlsAcceptor>, String> {
-    let (cert, key) = (&sql.tls_cert, &sql.tls_key);
-    if !sql.tls || (cert.is_empty() && key.is_empty()) {
+/// Reads the files that `sql.tls_cert` and `sql.tls_key` name. `None` if no file is named.
+pub fn acceptor(cert: &str, key: &str) -> Result<Option<TlsAcceptor>, String> {
+    if cert.is_empty() && key.is_empty() {
         return Ok(None);
     }
     let unfit =

@@ -1,0 +1,271 @@
+//! One tapped connection. It makes the failures that are the same in both protocols.
+
+use crate::link::{Ending, Link, Step};
+use crate::recorder::Place;
+use crate::request::{Change, Client, Failure, Kind, Outcome, Request, Service};
+use crate::taps::{Fired, LATE_BY, Taps};
+use std::pin::Pin;
+use std::time::Duration;
+use tokio::time::{Instant, sleep_until};
+
+/// A refusing node keeps its connections for this time. The front door closes those of a real one as soon.
+const REFUSING_MAX: Duration = Duration::from_secs(1);
+/// A driver may write each command of a pipeline by itself. The next one is expected within this time.
+const FOLLOWER_MAX: Duration = Duration::from_millis(3);
+/// Answers with more rows or values than this are not told apart.
+const YIELDS_MAX: u64 = 4;
+
+/// Tells the supervisor of a fault that has fired. It kills the node if that is the fault.
+type Teller<'a> = Box<dyn Fn(Fired) -> Pin<Box<dyn Future<Output = ()> + 'a>> + 'a>;
+
+/// Where a connection comes from.
+#[derive(Debug, Clone, Copy)]
+pub struct Origin {
+    pub service: Service,
+    pub client: Client,
+    pub is_for_reader: bool,
+    /// The door's own end of its connection to the node.
+    pub port: u16,
+}
+
+/// What a tap has read from an answer.
+#[derive(Default)]
+pub(crate) struct Answered<'a> {
+    pub outcome: Outcome,
+    pub commits: bool,
+    pub yields: u64,
+    /// True if the request's transaction goes on.
+    pub is_open: bool,
+    pub bytes: &'a [u8],
+}
+
+#[derive(Default)]
+struct Transaction {
+    first_write: Option<Request>,
+    /// Its recorded writes that have changed something.
+    writes: Vec<Place>,
+    /// True if it belongs to a run, and not to the background.
+    is_working: bool,
+    is_delayed: bool,
+}
+
+pub struct Connection<'a> {
+    pub(crate) taps: &'a Taps,
+    pub(crate) origin: Origin,
+    number: u64,
+    tell: Teller<'a>,
+    /// The request without an answer, and its place in the sweep's record.
+    pending: Option<(Request, Option<Place>)>,
+    transaction: Transaction,
+    fired: Option<Fired>,
+    /// The time from which it refuses, and the sweep's run at that time.
+    refuses: Option<(Instant, Option<u64>)>,
+    /// The sweep's count of failovers when it was opened.
+    failovers: Option<u64>,
+}
+
+impl<'a> Connection<'a> {
+    pub fn new(taps: &'a Taps, origin: Origin, tell: Teller<'a>) -> Connection<'a> {
+        taps.connections.update(|count| count + 1);
+        let number = taps.connections.get();
+        let failovers = taps.in_sweep(|sweep| {
+            sweep.record.ports.insert(origin.port);
+            sweep.look.open.insert(number);
+            if let Client::Worker(worker) = origin.client {
+                *sweep.look.connects.entry(worker).or_default() += 1;
+            }
+            sweep.failovers
+        });
+
+        let transaction = Transaction::default();
+        Connection {
+            taps,
+            origin,
+            number,
+            tell,
+            pending: None,
+            transaction,
+            fired: None,
+            refuses: None,
+            failovers,
+        }
+    }
+
+    pub(crate) fn is_refusing(&self) -> bool {
+        self.refuses.is_some()
+    }
+
+    fn run(&self) -> Option<u64> {
+        self.taps.in_sweep(|sweep| sweep.run)
+    }
+
+    fn has_failed_over(&self) -> bool {
+        self.origin.service == Service::Cache && self.taps.in_sweep(|sweep| sweep.failovers) != self.failovers
+    }
+
+    /// Ends when the connection is to be closed, after a failover or a refusal. The next run must not meet a refusal.
+    pub(crate) async fn is_over(&self) {
+        let Some((since, run)) = self.refuses else {
+            return self.taps.until(|| self.has_failed_over()).await;
+        };
+        tokio::select! {
+            () = sleep_until(since + REFUSING_MAX) => {}
+            () = self.taps.until(|| self.run() != run) => {}
+        }
+    }
+
+    /// Waits until the sweep has done its part of a failure.
+    async fn hold(&self, failure: Failure) {
+        let waited = self.taps.in_sweep(|sweep| {
+            (sweep.look.is_held, sweep.is_racing) = (true, failure.is_race());
+            sweep.is_losing_write = failure == Failure::WriteLost;
+            sweep.waiting.remove(&self.number)
+        });
+        self.taps.until(|| self.taps.in_sweep(|sweep| sweep.look.is_held) != Some(true)).await;
+
+        if waited.flatten().is_some() {
+            self.taps.in_sweep(|sweep| sweep.waiting.insert(self.number, Instant::now()));
+        }
+    }
+
+    /// Notes a request, and returns the failure that it is to get. An aim looks at its `text`.
+    pub(crate) async fn arrive(
+        &mut self,
+        link: &mut Link<'_>,
+        mut request: Request,
+        text: &str,
+        bytes: &[u8],
+    ) -> Step<Option<Failure>> {
+        (request.connection, request.client) = (self.number, self.origin.client);
+        (request.is_for_reader, request.is_delayed) =
+            (self.origin.is_for_reader, self.transaction.is_delayed);
+        let place = self.taps.in_sweep(|sweep| {
+            sweep.naming.identify(&mut request, self.transaction.first_write.as_ref());
+            sweep.arrive(&mut request, bytes, self.transaction.is_working)
+        });
+        if place.is_none() {
+            self.fired = self.taps.take_aim(&request, text);
+            request.failure = self.fired.as_ref().map(|fired| fired.failure);
+        }
+
+        let failure = request.failure;
+        self.pending = Some((request, place.flatten()));
+        match failure {
+            Some(Failure::RequestLost) => return Err(Ending::Closed),
+            Some(Failure::PipelineLost) => link.mute(),
+            Some(Failure::Refused) => self.refuses = Some((Instant::now(), self.run())),
+            Some(held @ (Failure::Race | Failure::FailoverRace | Failure::WriteLost)) => {
+                self.hold(held).await
+            }
+            _ => {}
+        }
+        if self.has_failed_over() { Err(Ending::Closed) } else { Ok(failure) }
+    }
+
+    /// Marks the writes of a transaction as stored when it commits.
+    fn follow_transaction(&mut self, request: &Request, place: Option<Place>, is_open: bool) {
+        let transaction = &mut self.transaction;
+        transaction.is_working |= place.is_some() && request.kind > Kind::Rollback;
+        transaction.is_delayed = request.is_delayed;
+        if request.kind == Kind::Write && (request.outcome == Outcome::Done || request.commits) {
+            let is_counted =
+                request.service == Service::Sql && !matches!(request.change, Change::Schema | Change::Opaque);
+            transaction.first_write.get_or_insert_with(|| request.clone());
+            transaction.writes.extend(place.filter(|_| request.yields > 0 || !is_counted));
+        }
+
+        if request.commits && !is_open {
+            for place in &transaction.writes {
+                self.taps.in_sweep(|sweep| sweep.at(*place).map(|write| write.is_stored = true));
+            }
+        }
+        if !is_open {
+            *transaction = Transaction::default();
+        }
+    }
+
+    async fn note_answer(
+        &mut self,
+        answer: &Answered<'_>,
+        has_follower: bool,
+    ) -> (Option<Failure>, Option<Place>) {
+        if let Some(fired) = self.fired.take() {
+            (self.tell)(fired).await;
+        }
+        let Some((mut request, place)) = self.pending.take() else { return (None, None) };
+
+        (request.outcome, request.commits) = (answer.outcome.clone(), answer.commits);
+        (request.yields, request.has_follower) = (answer.yields.min(YIELDS_MAX) as u8, has_follower);
+        let place = self.taps.in_sweep(|sweep| sweep.answered(&mut request, place, answer.bytes)).flatten();
+        self.follow_transaction(&request, place, answer.is_open);
+        (request.failure, place)
+    }
+
+    /// Withholds an answer until the client leaves, or the limit passes.
+    async fn delay(&self, link: &mut Link<'_>, place: Option<Place>) {
+        let limit = self.taps.in_sweep(|sweep| {
+            sweep.waiting.insert(self.number, Instant::now());
+            sweep.settings.late_by
+        });
+        let has_left = link.client_leaves_within(limit.unwrap_or(LATE_BY)).await;
+
+        self.taps.in_sweep(|sweep| {
+            sweep.resume(self.number);
+            place.and_then(|place| sweep.at(place)).map(|request| request.has_timed_out = has_left)
+        });
+    }
+
+    /// Notes the end of the request, and returns its failure. Call it before the client gets the answer.
+    pub(crate) async fn answered(
+        &mut self,
+        link: &mut Link<'_>,
+        answer: Answered<'_>,
+    ) -> Step<Option<Failure>> {
+        if self.origin.service == Service::Cache
+            && self.taps.in_sweep(|sweep| sweep.plan.finds_pipelines) == Some(true)
+        {
+            link.await_follower(FOLLOWER_MAX).await;
+        }
+
+        let (failure, place) = self.note_answer(&answer, !link.from_client.rest().is_empty()).await;
+        let is_losing_write = || self.taps.in_sweep(|sweep| sweep.is_losing_write) == Some(true);
+        match failure {
+            Some(held @ (Failure::Crash | Failure::WriteLost)) => self.hold(held).await,
+            Some(Failure::AnswerLate) => self.delay(link, place).await,
+            None if self.origin.service == Service::Cache && is_losing_write() => {
+                self.taps.until(|| !is_losing_write()).await;
+                return Err(Ending::Closed);
+            }
+            _ => {}
+        }
+        if matches!(failure, Some(Failure::AnswerLost | Failure::Crash)) {
+            Err(Ending::Closed)
+        } else {
+            Ok(failure)
+        }
+    }
+
+    /// Tells the sweep that it can't vouch for this connection.
+    pub(crate) fn doubt(&self, why: &str) {
+        self.taps.in_sweep(|sweep| *sweep.record.unread.entry(why.to_owned()).or_default() += 1);
+    }
+
+    pub(crate) async fn end(mut self, ending: Ending) {
+        // The server may run a request whose client has not waited for the answer.
+        let commits =
+            ending == Ending::ClientLeft && self.pending.as_ref().is_some_and(|(it, _)| it.may_commit);
+        self.note_answer(&Answered { commits, ..Answered::default() }, false).await;
+        if let Ending::Unread(Some(why)) = ending {
+            self.doubt(why);
+        }
+    }
+}
+
+impl Drop for Connection<'_> {
+    fn drop(&mut self) {
+        self.taps.in_sweep(|sweep| {
+            sweep.waiting.remove(&self.number);
+            sweep.look.open.remove(&self.number)
+        });
+    }
+}

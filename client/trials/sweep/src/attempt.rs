@@ -1,0 +1,249 @@
+//! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
+
+use crate::cases::{Fate, Tried};
+use crate::effect::told;
+use crate::judge::{Damage, Harm};
+use crate::runs::{LOOK_AGAIN, Ran, Runner};
+use crate::shell::Exit;
+use crate::stage::Fault;
+use plait_control::aim::{Change, Kind, Outcome, Request};
+use plait_control::fail::Res;
+use plait_control::text;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// A case that leaves one more connection open each time is repeated so often, to see whether a pool runs out.
+const LEAKS_MAX: usize = 32;
+/// So many runs after a case follow each other without a pause. Each may only have met a closed connection.
+const QUICK_RETRIES: usize = 3;
+
+/// One run of a case, and what has followed it.
+struct Episode {
+    ran: Ran,
+    /// False if neither a restart of the workers nor `--before` has made the application work again.
+    is_alive: bool,
+}
+
+/// What has gone wrong in a run without a fault, as the rest of a sentence.
+fn complaint(ran: &Ran) -> String {
+    ran.orders[0].exit.failure().unwrap_or_else(|| "is confirmed, but its work is not done".to_owned())
+}
+
+impl Runner<'_> {
+    /// Runs the command without a fault until it works. Returns the last run if it does not within `limit`.
+    async fn recover(&mut self, prepares: bool, limit: Duration) -> Res<Option<Ran>> {
+        let began = Instant::now();
+        for attempt in 1.. {
+            let orders = self.new_orders(1);
+            if prepares {
+                self.prepare(&orders).await?;
+            }
+            let (mut ran, before) = self.perform(&orders, None).await?;
+            self.observe(&mut ran, &before).await?;
+
+            let left = limit.saturating_sub(began.elapsed());
+            while ran.lacks_work && self.baseline.works_later && self.wait_on(&mut ran, left).await? {
+                self.observe(&mut ran, &before).await?;
+            }
+            let rest = self.close(&ran).await?;
+
+            // A migration that is done has nothing left to write.
+            let needs_work = self.baseline.works_later || !self.baseline.usual.copies.is_empty();
+            if ran.successes() > 0 && !(ran.lacks_work && needs_work) {
+                self.strays.note(&[ran.requests, rest].concat());
+                return Ok(None);
+            }
+
+            let is_refused_schema =
+                |it: &Request| it.change == Change::Schema && matches!(it.outcome, Outcome::Error(_));
+            let is_lasting = attempt >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
+            if ran.successes() > 0
+                || is_lasting
+                || began.elapsed() >= limit
+                || self.stage.workers.iter().any(|it| it.has_quit())
+            {
+                return Ok(Some(ran));
+            }
+            sleep(if attempt < QUICK_RETRIES {
+                Duration::ZERO
+            } else {
+                LOOK_AGAIN.max(began.elapsed() / 10)
+            })
+            .await;
+        }
+        unreachable!("the attempts have a limit")
+    }
+
+    /// Starts the workers again, and resets the data. Returns true if the application then works.
+    async fn revive(&mut self) -> Res<bool> {
+        for worker in &self.stage.workers {
+            worker.start(&self.stage.proxy).await?;
+            if worker.await_start(&self.stage.proxy).await.is_err() {
+                return Ok(false);
+            }
+        }
+        let limit = if self.stage.workers.is_empty() { Duration::ZERO } else { self.options.wait_limit };
+        Ok(self.recover(true, limit.max(self.baseline.short_wait)).await?.is_none())
+    }
+
+    /// True if the trace ties a lasting failure to the case. Otherwise the sweep may just have used up the stock.
+    fn is_cause(&self, case: &Ran, later: &Ran) -> bool {
+        let counted = || self.baseline.usual.counted(&case.requests);
+        let was_taken =
+            |release: &Request| counted().any(|(it, found, _)| found > 0 && it.targets == release.targets);
+        let has_left_lock = counted().any(|(it, found, usual)| found < usual && was_taken(it));
+        has_left_lock
+            || later.successes() > 0
+            || later.has_hung()
+            || later.requests.iter().all(|it| it.kind == Kind::Setup)
+    }
+
+    /// `Err` has a check that fails before the command has run.
+    async fn episode(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
+        for times in 1.. {
+            let open_before = self.stage.proxy.look().await?.open.len();
+            let mut ran = match self.run(fault).await? {
+                Ok(ran) => ran,
+                Err(broken) => return Ok(Err(broken)),
+            };
+
+            // The wait for the case's own order counts, for the most part.
+            let (began, patience) = (Instant::now() - ran.waited(), self.patience(Damage::Stuck));
+            let limit = patience
+                .saturating_sub(ran.waited())
+                .max(patience / 5)
+                .max(self.baseline.short_wait.min(patience));
+            let Some(later) = self.recover(!self.baseline.is_repeatable, limit).await? else {
+                let open = self.stage.proxy.look().await?.open;
+                let leaks = open.len() > open_before
+                    && ran.hit().is_some_and(|hit| open.contains(&ran.requests[hit].connection));
+                if leaks && times < LEAKS_MAX && ran.harm.is_none() {
+                    continue;
+                }
+                return Ok(Ok(Episode { ran, is_alive: true }));
+            };
+
+            let again = if times > 1 {
+                format!("a connection stays open and unused, and after {times} such failures ")
+            } else {
+                String::new()
+            };
+            let clause = match self.stage.workers.iter().find(|worker| worker.has_quit()) {
+                Some(worker) => format!(
+                    "{} stops working and ends with exit code 0, so it is not restarted",
+                    worker.name()
+                ),
+                None => format!(
+                    "{again}the application does not work again: {} later, a run without a fault {}",
+                    text::span(began.elapsed()),
+                    complaint(&later)
+                ),
+            };
+            if began.elapsed() >= self.options.wait_limit {
+                self.proved.insert(Damage::Stuck);
+            }
+
+            let is_alive = self.revive().await?;
+            let is_awaited = |harm: &Harm| self.baseline.works_later && harm.damage != Damage::Doubled;
+            if (is_alive || self.is_cause(&ran, &later)) && ran.harm.as_ref().is_none_or(is_awaited) {
+                ran.harm = Some(Damage::Stuck.told(clause));
+            } else if !is_alive {
+                self.baseline
+                    .doubts
+                    .push(format!("{clause}; if it has used up its data, renew that with --before"));
+            }
+            return Ok(Ok(Episode { ran, is_alive }));
+        }
+        unreachable!("the repeats have a limit")
+    }
+
+    /// If its request does not come, or the command hangs, a case gets a second chance.
+    async fn reach(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
+        match self.episode(fault).await? {
+            Ok(Episode { ran, is_alive: true })
+                if ran.hit().is_none() || ran.has_hung() && ran.harm.is_none() =>
+            {
+                self.episode(fault).await
+            }
+            first => Ok(first),
+        }
+    }
+
+    /// The fate of a case with these runs, and its reason. A harm or a difference counts only if each run has it.
+    pub fn fate(&self, runs: &[Ran]) -> (Fate, String) {
+        let harm = |ran: &Ran| {
+            ran.harm
+                .clone()
+                .filter(|it| ran.hit().is_some() && (!ran.has_hung() || it.damage == Damage::Stuck))
+        };
+        let (first, last) = (&runs[0], &runs[runs.len() - 1]);
+        match (harm(first), harm(last)) {
+            (Some(harm), Some(_)) => return (Fate::Harmful, harm.clause),
+            (Some(harm), None) | (None, Some(harm)) => {
+                return (Fate::NotReached, format!("in only one of two runs, {}", harm.clause));
+            }
+            (None, None) => {}
+        }
+        if let Some(why) = runs.iter().find_map(Ran::incomplete) {
+            return (Fate::NotReached, why);
+        }
+
+        if !self.has_rules() && !first.differences.is_empty() {
+            let mut both = last.differences.clone();
+            both.retain(|it| first.differences.iter().any(|other| other.measure == it.measure));
+            let how = if first.successes() == 0 { "the command fails, and leaves " } else { "" };
+            return (
+                Fate::Differs,
+                format!("{how}{}", told(if both.is_empty() { &first.differences } else { &both }).join("; ")),
+            );
+        }
+
+        let usual = &self.baseline.usual;
+        let is_all_stored = |order: &crate::runs::Placed| match usual.copies.is_empty() {
+            true => {
+                first.orders.len() == 1
+                    && !usual.writes.is_empty()
+                    && usual.counted(&first.requests).all(|(_, found, usual)| found >= usual)
+            }
+            false => usual.copies.keys().all(|store| order.copies.contains_key(store)),
+        };
+        if first.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order)) {
+            return (Fate::Unconfirmed, "the command failed, and its order is stored".to_owned());
+        }
+        (Fate::Sound, String::new())
+    }
+
+    /// Gives a case its runs and its fate. Returns false if the application no longer works.
+    pub async fn try_case(&mut self, tried: &mut Tried) -> Res<bool> {
+        self.stage.ledger.note("aim", &tried.case.to_string());
+        let (earlier, rest) =
+            self.baseline.requests.split_at(tried.request.expect("only such cases are tried"));
+        let may_block = earlier.iter().any(|request| request.may_conflict || request.kind == Kind::Lock);
+        let fault = Fault {
+            case: rest[0].case(tried.case.failure),
+            client: rest[0].client,
+            is_at_poll: rest[0].is_poll,
+            may_block,
+        };
+
+        let Episode { ran, mut is_alive } = match self.reach(fault).await? {
+            Ok(episode) => episode,
+            Err(broken) => {
+                tried.fate = Fate::NotReached;
+                tried.why = format!("before the run, {}; --before can reset the data", broken.clause);
+                return Ok(true);
+            }
+        };
+        tried.runs.push(ran);
+
+        if is_alive
+            && matches!(self.fate(&tried.runs).0, Fate::Harmful | Fate::Differs)
+            && let Ok(again) = self.reach(fault).await?
+        {
+            is_alive = again.is_alive;
+            tried.runs.push(again.ran);
+        }
+        (tried.fate, tried.why) = self.fate(&tried.runs);
+        Ok(is_alive)
+    }
+}

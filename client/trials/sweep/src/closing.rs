@@ -1,0 +1,191 @@
+//! The end of a sweep. It waits for late work, counts everything again, and names what no case has covered.
+
+use crate::cases::{Fate, Tried};
+use crate::effect::{code, writes_to};
+use crate::judge::{Comparison, Damage, miscounted};
+use crate::runs::{LOOK_AGAIN, Ran, Runner};
+use plait_control::aim::{Change, Client, Request};
+use plait_control::context::Step;
+use plait_control::fail::Res;
+use plait_control::text::{self, counted};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// A rare write is background if the idle application sends it again within this time.
+const PERIOD_MAX: Duration = Duration::from_secs(35);
+
+fn is_lost(ran: &Ran) -> bool {
+    ran.harm.as_ref().is_some_and(|harm| harm.damage == Damage::Lost)
+}
+
+impl Runner<'_> {
+    /// Judges a case again, by the copies that its orders have now.
+    fn recount(&self, tried: &mut Tried) {
+        let mut has_changed = false;
+        for ran in &mut tried.runs {
+            if self.options.before.is_none() {
+                ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
+            }
+            let stores = || self.baseline.usual.copies.keys();
+            if ran.orders.iter().all(|it| {
+                stores().all(|store| it.copies.get(store) == self.census.copies(it.number).get(store))
+            }) {
+                continue;
+            }
+
+            has_changed = true;
+            ran.orders.iter_mut().for_each(|order| order.copies = self.census.copies(order.number).clone());
+            if ran.harm.is_none() || is_lost(ran) {
+                ran.harm =
+                    Comparison { usual: &self.baseline.usual, naming: &self.naming, ran }.harm_to_copies();
+                // The rest of a late order's effect is mixed with that of other runs.
+                ran.differences.clear();
+            }
+        }
+
+        if has_changed {
+            (tried.fate, tried.why) = self.fate(&tried.runs);
+            tried.is_late = true;
+        }
+    }
+
+    /// True if work of this run may still come: its order is missing, or its job was not acknowledged.
+    fn is_open(&self, ran: &Ran, is_invalid: bool) -> bool {
+        let is_owed =
+            |(write, found, usual): (&Request, usize, usize)| found < usual && self.strays.is_owed(write);
+        let is_unfinished = || ran.successes() > 0 && self.baseline.usual.counted(&ran.requests).any(is_owed);
+        let has_time = ran.watched.is_some_and(|(since, _)| since.elapsed() < self.options.wait_limit);
+        has_time && (is_lost(ran) && self.options.before.is_none() || !is_invalid && is_unfinished())
+    }
+
+    /// Lets the application idle for a moment, and returns what it has sent.
+    async fn idle(&mut self) -> Res<Vec<Request>> {
+        sleep(LOOK_AGAIN).await;
+        let requests = self.stage.proxy.take().await?.requests;
+        self.count(&requests, false).await.map(|_| requests)
+    }
+
+    async fn await_late_work(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<()> {
+        let (began, window) = (Instant::now(), self.window().await?);
+        self.gauge.recall_keys();
+        loop {
+            let requests = self.idle().await?;
+            self.strays.note(&requests);
+            self.strays.book(&self.baseline.usual, &requests, 0);
+            cases.iter_mut().filter(|_| self.counts_orders()).for_each(|tried| self.recount(tried));
+
+            let is_invalid = cases.iter().any(|tried| tried.fate == Fate::Harmful);
+            let open = cases
+                .iter()
+                .flat_map(|tried| &tried.runs)
+                .filter(|ran| self.baseline.works_later && self.is_open(ran, is_invalid));
+            let Some(order) = open.map(|ran| ran.orders[0].number).next_back() else {
+                if began.elapsed() >= window {
+                    return Ok(());
+                }
+                continue;
+            };
+
+            step.now(&format!(
+                "a queue may deliver a job again; waiting for up to {} (--wait-limit)",
+                text::span(self.options.wait_limit)
+            ));
+            if self.baseline.settle_works {
+                self.stage.settle(order, true).await?;
+            }
+        }
+    }
+
+    /// Drops the rare writes that the application also sends when it is idle.
+    async fn excuse_periodic_writes(&mut self) -> Res<()> {
+        let runs = self.orders_made;
+        let may_be_periodic = |(write, times): &(Request, u64)| {
+            !write.names_order && write.client != Client::Command && 2 * times <= runs
+        };
+        if !self.baseline.works_later || !self.strays.seen.values().all(may_be_periodic) {
+            return Ok(());
+        }
+
+        let began = Instant::now();
+        while !self.strays.seen.is_empty() && began.elapsed() < PERIOD_MAX.min(self.options.wait_limit) {
+            self.idle().await?.iter().for_each(|request| drop(self.strays.seen.remove(&request.key)));
+        }
+        Ok(())
+    }
+
+    /// True if each repeat of this write adds to the operation's effect.
+    fn is_lasting(&self, write: &Request) -> bool {
+        let is_measured =
+            self.baseline.usual.effect.keys().any(|it| writes_to(write, &it.store, &self.naming));
+        is_measured && matches!(write.change, Change::Adds | Change::Accumulates)
+    }
+
+    /// The harm that has come after its run, and that the count of a case's orders does not show.
+    async fn late_harm(&mut self, cases: &[Tried]) -> Res<Option<String>> {
+        let faulted: BTreeSet<u64> =
+            cases.iter().flat_map(|it| &it.runs).flat_map(|ran| &ran.orders).map(|it| it.number).collect();
+        let mut others =
+            self.census.orders().filter(|order| self.counts_orders() && !faulted.contains(order));
+        if let Some(harm) = others.find_map(|order| {
+            miscounted(&self.baseline.usual.copies, self.census.copies(order), false, |_| true)
+        }) {
+            return Ok(Some(format!("after a run without a fault, {}", harm.clause)));
+        }
+        drop(others);
+
+        for order in faulted
+            .into_iter()
+            .filter(|_| self.baseline.works_later && self.options.before.is_none())
+            .collect::<Vec<_>>()
+        {
+            if let Some(harm) = self.broken(order).await? {
+                return Ok(Some(format!("at the end, {}", harm.clause)));
+            }
+        }
+        let extra = self
+            .baseline
+            .usual
+            .writes
+            .iter()
+            .find(|(write, _)| self.strays.late_repeats(write) > 0 && self.is_lasting(write));
+        if let Some((write, _)) = extra.filter(|_| !self.has_rules()) {
+            return Ok(Some(format!(
+                "{} was committed again after its run, so a job may have run twice",
+                code(&write.shape)
+            )));
+        }
+        if self.has_rules() || !self.gauge.sql.writes_indirectly().await? {
+            return Ok(None);
+        }
+        Ok(self
+            .gauge
+            .survey()
+            .await?
+            .first()
+            .map(|table| format!("{} has changed, although no request has named it", code(table))))
+    }
+
+    /// Gives each case its last fate, and returns the doubts.
+    pub async fn finish(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<Vec<String>> {
+        self.await_late_work(cases, step).await?;
+        let mut doubts = std::mem::take(&mut self.baseline.doubts);
+        if cases.iter().all(|tried| tried.fate != Fate::Harmful) {
+            self.excuse_periodic_writes().await?;
+            doubts.extend(self.late_harm(cases).await?);
+        }
+
+        if let Some((write, _)) = self.strays.seen.values().next() {
+            doubts.push(format!(
+                "no case has failed {}, such as {}, which came late or only in some runs; let --before make the runs alike, or --settle wait longer",
+                counted(self.strays.seen.len() as u64, "write"),
+                code(&write.shape)
+            ));
+        }
+        let unread = self.stage.proxy.take().await?.unread;
+        doubts.extend(
+            unread.iter().map(|(why, n)| format!("{} could not be read: {why}", counted(*n, "connection"))),
+        );
+        Ok(doubts)
+    }
+}

@@ -1,0 +1,148 @@
+//! Watches the application while no command runs. What it keeps sending then is *background*, and gets no failure.
+
+use crate::effect::{Measure, code};
+use crate::runs::{Ran, Runner};
+use crate::stage::QUIET;
+use plait_control::aim::{Change, Client, Kind, REQUESTS_MAX, Request};
+use plait_control::fail::{Fail, Res};
+use plait_control::process::mark::COMMAND;
+use plait_control::text;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// Without a sign of a server or a worker, the doors are watched for this time before the first run, and for `LINGER` after it.
+const LISTEN: Duration = Duration::from_millis(300);
+const LINGER: Duration = Duration::from_secs(1);
+/// With one, they are watched until nothing new has come for this time. Some workers poll every three seconds.
+const WINDOW: Duration = Duration::from_millis(3500);
+/// The first run waits so long for workers that have done nothing yet, and for processes that the command has left.
+const SILENT_MAX: Duration = Duration::from_secs(10);
+/// The application must come to rest within this time.
+const REST_MAX: Duration = Duration::from_secs(30);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// A request after the command is a poll if it has come so often.
+const REPEATS_MIN: usize = 3;
+
+/// True for a request that no idle application sends.
+fn is_work(request: &Request) -> bool {
+    request.is_stored && (request.change == Change::Adds || request.is_poll || request.names_order)
+}
+
+pub(crate) fn never_rests(request: &Request) -> Fail {
+    let (what, next) = match request.client {
+        Client::Worker(_) => ("a worker never rests", "empty its queue, and turn its periodic jobs off"),
+        _ => ("another client uses the front doors", "stop that client, or let it finish its work"),
+    };
+    let why = format!(
+        "{} came while no command ran, again and again; a sweep would take it for the command's",
+        code(&request.shape)
+    );
+    Fail::state(what, why).next(next).next("or give the sweep a cluster of its own, with `plait run`")
+}
+
+impl Runner<'_> {
+    fn rest_limit(&self) -> Duration {
+        REST_MAX.min(self.options.wait_limit).max(2 * WINDOW)
+    }
+
+    /// True if a process of the application outlives the command.
+    pub async fn has_company(&self) -> Res<bool> {
+        let look = self.stage.proxy.look().await?;
+        Ok(!self.stage.workers.is_empty() || !look.open.is_empty() || !self.naming.background.is_empty())
+    }
+
+    /// The time for which later requests are awaited.
+    pub async fn window(&self) -> Res<Duration> {
+        Ok(if self.has_company().await? { WINDOW } else { LINGER })
+    }
+
+    pub fn has_leftovers(&self) -> bool {
+        self.stage.shell.mark().find().iter().any(|(_, role)| *role == COMMAND)
+    }
+
+    /// Starts the workers, and learns the background. Returns the measures that it moves.
+    pub async fn watch_idle(&mut self) -> Res<BTreeSet<Measure>> {
+        let proxy = &self.stage.proxy;
+        for worker in &self.stage.workers {
+            worker.start(proxy).await?;
+            worker.await_start(proxy).await?;
+        }
+        sleep(LISTEN).await;
+        let look = proxy.look().await?;
+        if look.requests + look.closed + look.open.len() + self.stage.workers.len() == 0 {
+            return Ok(BTreeSet::new());
+        }
+
+        self.gauge.survey().await?;
+        let (began, mut seen) = (Instant::now(), BTreeSet::new());
+        for round in 0.. {
+            let before = self.gauge.now.clone();
+            sleep(if round == 0 { LINGER } else { WINDOW }).await;
+            self.stage.workers.iter().try_for_each(|worker| worker.check())?;
+            let requests = proxy.take().await?.requests;
+            let moved = self.gauge.read(&requests).await?.effect_since(&before, &self.naming);
+
+            // A slow poll may not come again in the last round.
+            if !requests.iter().any(is_work) {
+                self.naming.background.extend(
+                    requests.iter().filter(|it| it.yields == 0 && it.kind != Kind::Setup).map(Request::habit),
+                );
+            }
+            self.strays.allow(&requests);
+
+            let of_data = || requests.iter().filter(|it| it.kind != Kind::Setup);
+            match of_data().filter(|it| seen.insert(it.habit()) || is_work(it)).collect::<Vec<_>>().pop() {
+                Some(new) if began.elapsed() > self.rest_limit() => return Err(never_rests(new)),
+                None if round > 0 => {
+                    self.naming.background.extend(of_data().map(Request::habit));
+                    return Ok(moved.into_keys().collect());
+                }
+                _ => {}
+            }
+        }
+        unreachable!("the rounds have a limit")
+    }
+
+    /// Waits after one of the first runs until nothing new has come for a while, and learns the polls that go on.
+    pub async fn watch_tail(&mut self, ran: &mut Ran, is_first: bool) -> Res<()> {
+        sleep(QUIET).await;
+        let (began, window) = (Instant::now(), self.window().await?);
+        loop {
+            sleep(LOOK_EVERY).await;
+            ran.requests = self.stage.proxy.read().await?.requests;
+            let (mut repeats, mut news) = (BTreeMap::<_, (usize, &Request)>::new(), None);
+            for request in ran.requests.iter().filter(|it| it.at > ran.settled && it.kind != Kind::Setup) {
+                let (count, last) = repeats.entry(request.habit()).or_insert((0, request));
+                (*count, *last) = (*count + 1, request);
+                news = Some(request).filter(|it| *count == 1 || is_work(it)).or(news);
+            }
+
+            let now = ran.settled + began.elapsed();
+            let has_worked = |number| {
+                ran.requests.iter().any(|it| it.client == Client::Worker(number) && it.kind != Kind::Setup)
+            };
+            let expects_more =
+                is_first && (self.has_leftovers() || !(1..=self.stage.workers.len() as u8).all(has_worked));
+            let calm = now.saturating_sub(news.map_or(ran.settled, |it| it.at));
+            if calm >= if expects_more { SILENT_MAX.min(self.options.wait_limit) } else { window }
+                || ran.requests.len() >= REQUESTS_MAX
+            {
+                let is_poll = |count: usize, it: &Request| {
+                    count >= REPEATS_MIN
+                        && it.at + window / 2 > now
+                        && !it.names_order
+                        && (!it.is_stored || it.yields == 0)
+                };
+                self.naming.background.extend(
+                    repeats.iter().filter(|(_, (count, it))| is_poll(*count, it)).map(|(habit, _)| *habit),
+                );
+                return self.teach().await;
+            }
+            if let Some(request) = news.filter(|it| it.at > ran.settled + self.rest_limit()) {
+                return Err(never_rests(request)
+                    .leaving(&format!("The sweep has waited for {}.", text::span(began.elapsed()))));
+            }
+        }
+    }
+}

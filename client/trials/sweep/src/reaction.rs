@@ -1,0 +1,250 @@
+//! Finds in the trace of a harmful case what the application did after its failure.
+//!
+//! Invariant: a reaction has a remedy only if the trace shows its whole pattern, and that pattern gives this harm.
+
+use crate::baseline::Baseline;
+use crate::effect::code;
+use crate::judge::Damage;
+use crate::runs::Ran;
+use plait_control::aim::{Change, Failure, Kind, Outcome, Request};
+use plait_control::text::counted;
+
+const UNIQUE_KEY: &str = "Give each order a unique key, and store it in the same transaction. Then a repeat meets that key, and changes nothing.";
+
+pub(crate) struct Reaction {
+    pub sentence: String,
+    /// It is empty if the trace proves no cause.
+    pub remedy: &'static str,
+    /// It is the same for the cases of one bug: the pattern's name, and the key of the request at issue.
+    pub cause: (&'static str, u32),
+}
+
+struct Trace<'a> {
+    baseline: &'a Baseline,
+    ran: &'a Ran,
+    damage: Damage,
+    failure: Failure,
+    earlier: &'a [Request],
+    failed: &'a Request,
+    later: &'a [Request],
+}
+
+fn reaction(
+    cause: (&'static str, u32),
+    sentence: impl Into<String>,
+    remedy: &'static str,
+) -> Option<Reaction> {
+    Some(Reaction { sentence: sentence.into(), remedy, cause })
+}
+
+impl Trace<'_> {
+    /// The failed request, if its client has sent it again as its next one.
+    fn repeat(&self) -> Option<&Request> {
+        let failed = self.failed;
+        let mut own = self.later.iter().filter(|it| {
+            (it.client, it.service, it.is_of_second_run)
+                == (failed.client, failed.service, failed.is_of_second_run)
+        });
+        let is_same =
+            |it: &Request| it.key == failed.key || it.kind == Kind::Commit && it.text_key == failed.text_key;
+        own.find(|it| it.kind != Kind::Setup || is_same(it)).filter(|it| is_same(it) && !it.is_poll)
+    }
+
+    /// The first usual write that was not stored.
+    fn missing(&self) -> Option<&Request> {
+        self.baseline
+            .usual
+            .counted(&self.ran.requests)
+            .find(|(_, found, usual)| *found < usual * self.ran.orders.len())
+            .map(|(write, ..)| write)
+    }
+
+    fn uses_old_read(&self) -> Option<Reaction> {
+        let stored = || {
+            self.later
+                .iter()
+                .chain([self.failed])
+                .filter(|it| it.kind == Kind::Write && it.outcome == Outcome::Done)
+        };
+        let is_overwritten =
+            |target: &&String| stored().any(|it| !it.is_of_second_run && it.targets.contains(target));
+        let reads = |it: &Request, target: &String| {
+            let mut words = it.name.split(|c: char| !c.is_alphanumeric() && c != '_');
+            matches!(it.kind, Kind::Read | Kind::LockingRead)
+                && (it.name == *target || words.any(|word| word.to_lowercase() == *target))
+        };
+
+        let mut changed =
+            stored().filter(|it| it.is_of_second_run).flat_map(|it| &it.targets).filter(is_overwritten);
+        let read = changed.find_map(|target| self.earlier.iter().rfind(|it| reads(it, target)))?;
+        let sentence = format!(
+            "The second order changed what it had read with {}, and then it wrote there.",
+            code(&read.shape)
+        );
+        let remedy = "Let one statement test and change the data. On Galera, a named lock or FOR UPDATE holds on one node only.";
+        reaction(("old read", read.key), sentence, remedy)
+    }
+
+    fn goes_on_without_transaction(&self) -> Option<Reaction> {
+        let had_written = self
+            .earlier
+            .iter()
+            .rfind(|it| it.connection == self.failed.connection)
+            .is_some_and(|it| it.may_conflict);
+        let next = self.repeat().filter(|next| {
+            self.failed.may_conflict && !self.failed.commits && (had_written || !next.may_conflict)
+        })?;
+        let sentence = match next.connection == self.failed.connection {
+            true if self.failure == Failure::Refused => return None,
+            true => "It sent that statement again, although the error had rolled the whole transaction back.",
+            false => "It connected again and sent that statement again, although the transaction was gone.",
+        };
+        let remedy = "Never repeat one statement of a transaction. After error 1213 or a lost connection, begin it again.";
+        reaction(("no transaction", 0), sentence, remedy)
+    }
+
+    fn meets_own_guard(&self) -> Option<Reaction> {
+        self.repeat().filter(|next| {
+            self.damage == Damage::Lost && self.failed.is_stored && self.failed.yields > 0 && next.yields == 0
+        })?;
+        let sentence = "It sent that request again, although the server had done it. The repeat changed nothing, and it stopped.";
+        let remedy = "A repeat finds what the first attempt has left, and must not take that for a finished order. \
+            Keep such a guard in the transaction that stores the order.";
+        let is_guard =
+            self.failed.shape.contains("NX") || self.failed.verb == "INSERT" || self.failed.verb == "SADD";
+        reaction(("guard", self.failed.key), sentence, remedy).filter(|_| is_guard)
+    }
+
+    fn repeats_write(&self) -> Option<Reaction> {
+        let counted = self.baseline.usual.counted(&self.ran.requests);
+        let repeated = counted
+            .filter(|(it, found, usual)| *found > usual * self.ran.orders.len() && it.change != Change::Sets);
+        let (write, ..) = repeated
+            .min_by_key(|(it, ..)| (!it.names_order, it.change != Change::Adds))
+            .filter(|_| self.damage != Damage::Lost)?;
+
+        let remedy = if self.damage == Damage::Doubled { UNIQUE_KEY } else { "" };
+        if self.failed.key == write.key && self.failed.is_stored && self.repeat().is_some() {
+            return reaction(
+                ("repeat", write.key),
+                "It sent that request again, although the server had done it.",
+                remedy,
+            );
+        }
+        reaction(
+            ("repeat", write.key),
+            format!("It began again, and repeated {}, which was already committed.", code(&write.shape)),
+            remedy,
+        )
+    }
+
+    fn drops_job(&self) -> Option<Reaction> {
+        let is_pop = |it: &Request| {
+            it.verb.contains("POP") && !it.verb.contains("PUSH") && it.is_stored && it.yields > 0
+        };
+        let (at, pop) =
+            self.ran.requests[..=self.earlier.len()].iter().enumerate().rfind(|(_, it)| is_pop(it))?;
+        let is_kept = self.ran.requests[at + 1..].iter().any(|it| {
+            it.is_stored
+                && it.client == pop.client
+                && !it.is_delayed
+                && (it.names_order || it.at <= self.failed.at)
+        });
+
+        let sentence = format!(
+            "{} had taken the job from its queue, and the worker had stored nothing since.",
+            code(&pop.shape)
+        );
+        let remedy = "Take a job and note it in one step, as LMOVE and XREADGROUP do, and remove it only when it is done.";
+        reaction(("pop", pop.key), sentence, remedy).filter(|_| self.damage == Damage::Lost && !is_kept)
+    }
+
+    fn ends_without_write(&self) -> Option<Reaction> {
+        let is_told = matches!(self.failed.outcome, Outcome::Error(_) | Outcome::Unanswered)
+            && self.failed.kind >= Kind::Write;
+        let is_repeated = self
+            .later
+            .iter()
+            .any(|it| it.key == self.failed.key && it.is_of_second_run == self.failed.is_of_second_run);
+        let write = self.missing().filter(|it| {
+            is_told && !is_repeated && !self.baseline.works_later && it.change != Change::Schema
+        })?;
+
+        if self.ran.successes() > 0 {
+            let remedy =
+                "Check the result of each write, and of COMMIT: on a cluster, each of them can fail.";
+            return reaction(
+                ("ignores", write.key),
+                "It did not repeat the lost work, and confirmed the order.",
+                remedy,
+            );
+        }
+        let remedy = "Put all parts into one transaction. Where that can't be, as for a payment, store the order first, \
+            and let a job finish or undo the rest.";
+        reaction(("gives up", write.key), "It gave up, and left a part of its work done.", remedy)
+            .filter(|_| self.earlier.iter().any(|it| it.is_stored))
+    }
+
+    /// States only what was seen.
+    fn observation(&self) -> Reaction {
+        let mut later = self.later.iter().filter(|it| it.kind != Kind::Setup && !it.is_delayed);
+        let end = if self.ran.successes() > 0 { "succeeded" } else { "failed" };
+        let count = match later.clone().count() {
+            0 => "no more requests".to_owned(),
+            count => counted(count as u64, "more request"),
+        };
+        let stored = later
+            .find(|it| it.is_stored)
+            .map_or("nothing".to_owned(), |it| format!("{} first", code(&it.shape)));
+
+        let is_on_request =
+            matches!(self.failure, Failure::StaleRead | Failure::WriteLost) || self.failure.is_race();
+        let key = self.missing().filter(|_| self.damage != Damage::Stuck).map_or(0, |write| write.key);
+        let cause = (if is_on_request { self.failure.word() } else { "" }, key);
+        Reaction {
+            sentence: format!("It sent {count}, and committed {stored}. The command {end}."),
+            remedy: "",
+            cause,
+        }
+    }
+}
+
+/// `is_late` is true if the order has got a copy after its run.
+pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) -> Reaction {
+    let (requests, mut hit) = (&ran.requests, ran.hit().expect("a harmful case was reached"));
+    let mut failure = requests[hit].failure.expect("it is the one");
+    // A race may have ended in a conflict.
+    let has_lost =
+        |it: &Request| matches!(&it.outcome, Outcome::Error(code) if code == "1213" || code == "1020");
+    if let Some(further) = requests[hit..].iter().position(has_lost).filter(|_| failure.is_race()) {
+        (hit, failure) = (hit + further, Failure::Conflict);
+    }
+
+    let trace = Trace {
+        baseline,
+        ran,
+        damage,
+        failure,
+        earlier: &requests[..hit],
+        failed: &requests[hit],
+        later: &requests[hit + 1..],
+    };
+    let proved = match failure {
+        _ if damage == Damage::Stuck => None,
+        _ if damage == Damage::Doubled && is_late => {
+            reaction(("late", 0), "It stored the order once more, after this run had ended.", "")
+        }
+        Failure::Race | Failure::FailoverRace => trace.uses_old_read(),
+        Failure::StaleRead | Failure::WriteLost => trace.repeats_write(),
+        _ => [
+            Trace::goes_on_without_transaction,
+            Trace::meets_own_guard,
+            Trace::repeats_write,
+            Trace::drops_job,
+            Trace::ends_without_write,
+        ]
+        .into_iter()
+        .find_map(|pattern| pattern(&trace)),
+    };
+    proved.unwrap_or_else(|| trace.observation())
+}

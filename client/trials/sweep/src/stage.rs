@@ -1,0 +1,278 @@
+//! Runs the command and `--settle`, and does the sweep's part of a failure: a second order, a kill, or a failover.
+
+use crate::Options;
+use crate::baseline::Baseline;
+use crate::bypass::Sockets;
+use crate::data::keys::{Cache, Copy};
+use crate::proxy::{LOOK_SOON, Proxy};
+use crate::runs::{Placed, Ran};
+use crate::shell::{ASIDE_VARIABLE, Exit, Shell};
+use crate::workers::Worker;
+use plait_control::aim::{Case, Client, Failure, Look, Order, Plan, REQUESTS_MAX};
+use plait_control::context::Context;
+use plait_control::fail::{Fail, Res};
+use plait_control::process::mark::COMMAND;
+use plait_load::{End, Outcome};
+use plait_trial::{ALL, Ledger};
+use std::cell::Cell;
+use std::path::PathBuf;
+use std::pin::pin;
+use std::time::{Duration, Instant};
+use tokio::sync::Mutex;
+use tokio::time::sleep;
+
+/// The doors are quiet when no request has come for this time. They must become so within `QUIET_MAX`.
+pub(crate) const QUIET: Duration = Duration::from_millis(20);
+const QUIET_MAX: Duration = Duration::from_secs(10);
+/// Time between two looks at the doors while a command runs.
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// A request of a race's second run that takes so long waits for the first run, at a timing scale of 1.
+const LOCK_WAIT: Duration = Duration::from_millis(250);
+/// So does a second run that takes this much longer than three usual ones.
+const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
+/// After a failure, `--settle` gets so many attempts, as cron would run it again.
+const SETTLE_ATTEMPTS: usize = 3;
+
+/// A case, with the facts of its request.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Fault {
+    pub case: Case,
+    pub client: Client,
+    pub is_at_poll: bool,
+    /// True if the first run of a race has taken a lock before it is held.
+    pub may_block: bool,
+}
+
+pub(crate) struct Stage<'a> {
+    pub ctx: &'a Context,
+    pub options: &'a Options,
+    pub command: &'a str,
+    pub ledger: &'a Ledger,
+    /// They end before the doors let their connections go.
+    pub workers: Vec<Worker>,
+    pub proxy: Proxy,
+    pub shell: Shell,
+    /// An order's name is this mark, its number and an `x`, so that none is a part of another.
+    pub mark: String,
+    pub scale: u32,
+}
+
+/// The state that a run shares with the part that makes its failure.
+struct Scene<'a> {
+    orders: &'a [u64],
+    baseline: &'a Baseline,
+    /// Runs the command.
+    shell: Shell,
+    is_over: Cell<bool>,
+    /// The second order of a race. It is locked while that runs, or while a worker starts again.
+    second: Mutex<Option<Placed>>,
+}
+
+impl Stage<'_> {
+    pub fn name(&self, order: u64) -> String {
+        format!("{}{order}x", self.mark)
+    }
+
+    /// Returns false if requests keep coming.
+    pub async fn await_quiet(&self, quiet: Duration) -> Res<bool> {
+        self.proxy.await_quiet(quiet.max(QUIET), QUIET_MAX + self.options.late_by).await
+    }
+
+    /// Runs the command once, and notes that in the trial's history. It is given up when it has sent too many requests.
+    async fn buy(&self, shell: &Shell, client: usize, number: u64) -> Res<Placed> {
+        let order = self.name(number);
+        let began = self.ledger.begin(client, "front door", "add", &order.as_str().into());
+        let mut running = pin!(shell.run(self.command, &order));
+        let exit = loop {
+            if let Ok(exit) = tokio::time::timeout(LOOK_EVERY, &mut running).await {
+                break exit?;
+            } else if self.proxy.look().await?.requests >= REQUESTS_MAX {
+                break Exit::Failed("too many requests".to_owned());
+            }
+        };
+
+        // A command's last words may have a login, and stay out of the history.
+        let outcome = if exit == Exit::Done { Outcome::Yes } else { Outcome::Unknown };
+        let end = End { outcome, value: order.as_str().into(), error: None, cause: None, reusable: true };
+        self.ledger.end(client, "front door", began, &[ALL], &end);
+        Ok(Placed { number, exit, copies: Default::default() })
+    }
+
+    fn aside_file(&self) -> PathBuf {
+        self.ctx.place.run().join("sweep-aside")
+    }
+
+    /// Runs `--settle`, if it is given. Returns true if its first attempt has failed, which is an error unless it `may_fail`.
+    pub async fn settle(&self, order: u64, may_fail: bool) -> Res<bool> {
+        let Some(line) = &self.options.settle else { return Ok(false) };
+        let mut shell = self.shell.in_role(COMMAND);
+        shell.variables.push((ASIDE_VARIABLE, self.aside_file().display().to_string()));
+        shell.limit += if may_fail { self.options.late_by } else { Duration::ZERO };
+
+        for attempt in 0..SETTLE_ATTEMPTS {
+            let Some(failure) = shell.run(line, &self.name(order)).await?.failure() else {
+                return Ok(attempt > 0);
+            };
+            if !may_fail {
+                return Err(Fail::state("the command of --settle does not work", format!("it {failure}"))
+                    .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+            }
+        }
+        Ok(true)
+    }
+
+    /// Looks at the doors until `holds`. Returns false if it `is_over` first.
+    async fn watch(&self, holds: impl Fn(&Look) -> bool, is_over: impl Fn() -> bool) -> Res<bool> {
+        while !is_over() {
+            if holds(&self.proxy.look().await?) {
+                return Ok(true);
+            }
+            sleep(LOOK_SOON).await;
+        }
+        Ok(false)
+    }
+
+    /// Runs the second order while the first is held, and lets the first go on.
+    async fn race(&self, scene: &Scene<'_>, fault: Fault) -> Res<Placed> {
+        let has_ended = Cell::new(false);
+        let buy = async { self.buy(&scene.shell, 1, scene.orders[1]).await.inspect(|_| has_ended.set(true)) };
+
+        let late = Instant::now() + 3 * scene.baseline.span + SECOND_RUN_GRACE * self.scale;
+        let release = async {
+            let is_stuck = |look: &Look| fault.may_block && look.waiting > Some(LOCK_WAIT * self.scale);
+            let is_over = |look: &Look| {
+                has_ended.get() && look.waiting.is_none() && look.idle >= scene.baseline.quiet_after_fault
+            };
+            self.watch(|look| is_stuck(look) || is_over(look), || Instant::now() > late).await?;
+            self.proxy.order(Order::Release).await
+        };
+        tokio::try_join!(buy, release).map(|(second, _)| second)
+    }
+
+    /// No connection that has seen the newer data, or the data in between, stays open.
+    async fn fail_over(&self, copy: &Copy) -> Res<()> {
+        self.proxy.order(Order::FailOver).await?;
+        Cache::new(self.ctx).restore(copy).await?;
+        self.proxy.order(Order::FailOver).await.map(drop)
+    }
+
+    /// Acts when the doors hold the case's request. `copy` is the cache from before the run.
+    async fn intervene(&self, scene: &Scene<'_>, fault: Fault, copy: Option<Copy>) -> Res<()> {
+        let failure = fault.case.failure;
+        let is_held = async || self.watch(|look| look.is_held, || scene.is_over.get()).await;
+        if !(failure.is_race() || matches!(failure, Failure::Crash | Failure::WriteLost))
+            || !is_held().await?
+        {
+            return Ok(());
+        }
+
+        match (failure, fault.client) {
+            (Failure::Crash, Client::Worker(number)) => {
+                let (worker, _busy) = (&self.workers[usize::from(number) - 1], scene.second.lock().await);
+                worker.start(&self.proxy).await?;
+                self.proxy.order(Order::Release).await?;
+                // If it does not start again, the next order shows that.
+                let _ = worker.await_start(&self.proxy).await;
+            }
+            (Failure::WriteLost, _) => {
+                let copy = Cache::new(self.ctx).copy().await?;
+                self.proxy.order(Order::Release).await?;
+                is_held().await?;
+                self.fail_over(&copy).await?;
+            }
+            _ => {
+                let mut second = scene.second.lock().await;
+                if let Some(copy) = &copy {
+                    self.fail_over(copy).await?;
+                }
+                *second = Some(self.race(scene, fault).await?);
+            }
+        }
+        self.proxy.order(Order::Release).await.map(drop)
+    }
+
+    /// Waits until the usual writes or the failure have come, and then until only background remains.
+    async fn await_end(&self, scene: &Scene<'_>, ran: &mut Ran, fault: Option<Fault>) -> Res<()> {
+        let (baseline, began) = (scene.baseline, Instant::now());
+        loop {
+            ran.is_quiet = self.await_quiet(baseline.quiet).await?;
+            ran.requests = self.proxy.read().await?.requests;
+            if ran.hit().is_some() {
+                ran.orders.extend(scene.second.lock().await.take());
+                ran.is_quiet = ran.is_quiet && self.await_quiet(baseline.quiet_after_fault).await?;
+                ran.requests = self.proxy.read().await?.requests;
+                return Ok(());
+            }
+
+            let is_whole = fault.is_none()
+                && baseline.usual.counted(&ran.requests).all(|(_, found, usual)| found >= usual);
+            let is_hopeless =
+                !baseline.works_later || ran.successes() == 0 || began.elapsed() > baseline.short_wait;
+            if is_whole || is_hopeless || !ran.is_quiet {
+                return Ok(());
+            }
+            sleep(QUIET).await;
+        }
+    }
+
+    async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>, sockets: Option<Sockets>) -> Res<Ran> {
+        let (mut ran, began) = (Ran::default(), Instant::now());
+        for order in scene.orders.iter().take(if fault.is_some() { 1 } else { usize::MAX }) {
+            ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
+        }
+        ran.orders.extend(scene.second.lock().await.take());
+        (ran.took, ran.watched) = (began.elapsed(), Some((Instant::now(), Instant::now())));
+
+        let bypassed = async || match &sockets {
+            Some(before) => Res::Ok(before.bypassed_since(&self.proxy.read().await?.ports)),
+            None => Ok(Default::default()),
+        };
+        if self.options.settle.is_some() {
+            self.await_quiet(QUIET).await?;
+            ran.bypassed = bypassed().await?;
+            for order in &ran.orders {
+                ran.has_settled_again |= self.settle(order.number, scene.baseline.is_known()).await?;
+            }
+        }
+        ran.settled = began.elapsed();
+
+        // The first runs of a sweep do not know yet what is background.
+        if scene.baseline.is_known() {
+            self.await_end(scene, &mut ran, fault).await?;
+        }
+        // `plait sql` reaches a real server at its node's port.
+        if std::fs::remove_file(self.aside_file()).is_err() {
+            ran.bypassed = bypassed().await?;
+        }
+        Ok(ran)
+    }
+
+    /// Runs the command for each order: in a race, or one after the other. The run stays open at the doors.
+    pub async fn perform(&self, orders: &[u64], fault: Option<Fault>, baseline: &Baseline) -> Res<Ran> {
+        let failure = fault.map(|fault| fault.case.failure);
+        let mut shell = self.shell.in_role(COMMAND);
+        shell.limit +=
+            if failure == Some(Failure::AnswerLate) { self.options.late_by } else { Duration::ZERO };
+        let scene = Scene { orders, baseline, shell, is_over: Cell::new(false), second: Mutex::new(None) };
+
+        let copy = if failure == Some(Failure::FailoverRace) {
+            Some(Cache::new(self.ctx).copy().await?)
+        } else {
+            None
+        };
+        let sockets = (!baseline.is_known()).then(|| Sockets::now(self.ctx)).transpose()?;
+        let plan = Plan {
+            case: fault.map(|fault| fault.case),
+            is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
+            orders: orders.to_vec(),
+            finds_pipelines: !baseline.is_known(),
+        };
+        self.proxy.begin(plan).await?;
+
+        let act = async { self.act(&scene, fault, sockets).await.inspect(|_| scene.is_over.set(true)) };
+        match fault {
+            Some(fault) => tokio::try_join!(act, self.intervene(&scene, fault, copy)).map(|(ran, ())| ran),
+            None => act.await,
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Keeps the commands of `--worker` running, as systemd's `Restart=on-failure` would.
+
+use crate::bypass::listening;
+use crate::proxy::Proxy;
+use crate::shell::{Exit, Shell};
+use plait_control::aim::plain;
+use plait_control::fail::{Fail, Res};
+use plait_control::process::mark::sockets;
+use plait_control::text;
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::sleep;
+
+pub(crate) const WORKERS_MAX: usize = 16;
+const RESTART_AFTER: Duration = Duration::from_millis(100);
+const LOOK_EVERY: Duration = Duration::from_millis(30);
+const NAMED_CHARS_MAX: usize = 60;
+
+pub(crate) struct Worker {
+    line: String,
+    /// Its role is the worker's number, and its limit is that for a start.
+    shell: Shell,
+    /// Has the one task that runs it.
+    keeper: RefCell<JoinSet<()>>,
+    /// Its last end since the sweep has started it.
+    ended: watch::Sender<Option<Exit>>,
+    /// The number of its connections before that start.
+    connects: Cell<u64>,
+}
+
+async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>) {
+    loop {
+        let exit = shell.run(&line, "").await.unwrap_or_else(|fail| Exit::Failed(fail.what));
+        ended.send_replace(Some(exit.clone()));
+        if exit == Exit::Done {
+            return;
+        }
+
+        shell.mark().kill(|role| role == shell.role);
+        sleep(RESTART_AFTER).await;
+    }
+}
+
+impl Worker {
+    pub fn new(shell: &Shell, number: u8, line: &str) -> Worker {
+        let (keeper, ended, connects) = Default::default();
+        Worker { line: line.to_owned(), shell: shell.in_role(number), keeper, ended, connects }
+    }
+
+    pub fn name(&self) -> String {
+        format!("the worker `{}`", plain(&self.line, NAMED_CHARS_MAX))
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        let own = self.shell.mark().find().into_iter().filter(|(_, role)| *role == self.shell.role);
+        own.map(|(process, _)| process.pid).collect()
+    }
+
+    /// True if it has ended with exit code 0, and has left no daemon.
+    pub fn has_quit(&self) -> bool {
+        *self.ended.borrow() == Some(Exit::Done) && self.pids().is_empty()
+    }
+
+    /// Fails if it has ended since its start. Call it only while no fault can be the reason.
+    pub fn check(&self) -> Res<()> {
+        let failure = self.ended.borrow().as_ref().and_then(Exit::failure);
+        match failure.or(self.has_quit().then(|| "ended with exit code 0".to_owned())) {
+            None => Ok(()),
+            Some(how) => {
+                Err(Fail::state(format!("{} does not keep running", self.name()), format!("it {how}"))
+                    .next("try it with the variables of `plait env`")
+                    .next("give a command that ends when its work is done as --settle"))
+            }
+        }
+    }
+
+    /// Kills all its processes, and starts it anew.
+    pub async fn start(&self, proxy: &Proxy) -> Res<()> {
+        self.stop();
+        self.connects.set(proxy.look().await?.connects.get(&self.shell.role).copied().unwrap_or(0));
+        self.ended.send_replace(None);
+
+        let shell = Shell { limit: Duration::MAX, ..self.shell.clone() };
+        self.keeper.borrow_mut().spawn(keep(shell, self.line.clone(), self.ended.clone()));
+        Ok(())
+    }
+
+    fn stop(&self) {
+        self.shell.mark().kill(|role| role == self.shell.role);
+        self.keeper.take();
+    }
+
+    /// Waits until it has connected to a front door, or listens for clients of its own.
+    pub async fn await_start(&self, proxy: &Proxy) -> Res<()> {
+        let began = Instant::now();
+        while began.elapsed() < self.shell.limit {
+            sleep(LOOK_EVERY).await;
+            self.check()?;
+
+            let has_connected =
+                proxy.look().await?.connects.get(&self.shell.role) > Some(&self.connects.get());
+            let listening = listening();
+            if has_connected || self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening)) {
+                return Ok(());
+            }
+        }
+
+        let limit = text::span(self.shell.limit);
+        let why = format!(
+            "within {limit} (--command-limit) it has neither connected to a front door nor opened a port"
+        );
+        Err(Fail::state(format!("{} does not start", self.name()), why)
+            .next("let it connect as `plait env` says"))
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        self.stop();
+    }
+}

@@ -1,0 +1,195 @@
+<?php
+
+// A small program for each mechanism of `plait sweep`: `php programs.php NAME`. Without a fault, each one works.
+
+declare(strict_types=1);
+
+$order = (string) getenv('PLAIT_ORDER');
+$store = "INSERT INTO orders (name) VALUES ('$order')";
+$storeOnce = "INSERT IGNORE INTO order_keys VALUES ('$order')";
+$debit = 'UPDATE accounts SET balance = balance - 10 WHERE id = 1';
+$credit = 'UPDATE accounts SET balance = balance + 10 WHERE id = 2';
+
+$connect = static fn (string $door = 'PLAIT_SQL') => new mysqli(getenv($door), 'plait', 'plait', 'shop');
+
+$send = static function (string ...$statements) use ($connect): mysqli {
+    $db = $connect();
+    array_map($db->query(...), $statements);
+    return $db;
+};
+
+$redis = static function (float $timeout = 60, ?int $port = null): Redis {
+    $cache = new Redis();
+    $cache->connect('127.0.0.1', $port ?? parse_url(getenv('REDIS_URL'))['port'], 60, null, 0, $timeout);
+    $cache->auth('plait');
+    return $cache;
+};
+
+/** Does the work again after an error that passes the test. */
+$retry = static function (callable $work, ?callable $isPassing = null): void {
+    try {
+        $work();
+    } catch (Exception $error) {
+        $isPassing === null || $isPassing($error) ? $work() : throw $error;
+    }
+};
+
+/** Sends the commands at once, and returns all that comes back. */
+$pipeline = static function (string ...$commands): string {
+    $socket = fsockopen('127.0.0.1', parse_url(getenv('REDIS_URL'))['port']);
+    fwrite($socket, implode("\r\n", ['AUTH plait', ...$commands, "QUIT\r\n"]));
+    return stream_get_contents($socket);
+};
+
+/** Makes one sound write, and then repeats a hidden one after any error. */
+$hidden = static fn (string ...$statements) => [$send($storeOnce), $retry(fn () => $send(...$statements))];
+
+$afterSubscribing = static function (string $hello) use ($send, $storeOnce, $pipeline): void {
+    $send($storeOnce);
+    $pay = fn () => $pipeline($hello, 'SUBSCRIBE a b', 'PSUBSCRIBE c', 'UNSUBSCRIBE', 'PUNSUBSCRIBE c', 'INCR paid');
+    str_ends_with($pay(), "\r\n+OK\r\n") || $pay();
+};
+
+/** Works off the table `jobs`, each job with the statements that `$steps` gives for it. */
+$drain = static function (callable $steps, ?mysqli $db = null) use ($connect): void {
+    $db ??= $connect();
+    foreach ($db->query('SELECT name FROM jobs')->fetch_all() as [$job]) {
+        $done = "DELETE FROM jobs WHERE name = '$job'";
+        array_map($db->query(...), $steps("INSERT INTO orders (name) VALUES ('$job')", $done));
+    }
+};
+$apart = static fn (string ...$steps) => $steps;
+$atomic = static fn (string ...$steps) => ['BEGIN', ...$steps, 'COMMIT'];
+
+$poll = static function (callable $steps) use ($connect, $drain): void {
+    for ($db = $connect();; usleep(50_000)) {
+        $db->query('UPDATE accounts SET balance = balance + 1 WHERE id = 2');
+        $drain($steps, $db);
+    }
+};
+
+$programs = [
+    'second-begin' => fn () => $hidden('BEGIN', $store, 'BEGIN'),
+    'chain' => fn () => $hidden('BEGIN', $store, 'COMMIT AND CHAIN'),
+    'autocommit' => fn () => $hidden('SET autocommit = 0', $store, 'SET autocommit = 1'),
+    'function' => fn () => $hidden("SELECT place('$order')"),
+    'comment' => fn () => $hidden("/*!40000 $store */"),
+    'subscriber-2' => fn () => $afterSubscribing('HELLO 2'),
+    'subscriber-3' => fn () => $afterSubscribing('HELLO 3'),
+    'random-key' => function () use ($retry, $redis, $order): void {
+        $key = 'cart:x' . str_shuffle('abcdefghij-_') . 'x';
+        $retry(fn () => $redis()->rPush($key, $order));
+    },
+    'sometimes' => function () use ($send, $store, $storeOnce): void {
+        $send($store)->query('SELECT COUNT(*) FROM orders')->fetch_column() % 9 === 0 && $send($storeOnce);
+    },
+    'sentinel' => function () use ($retry, $redis, $order): void {
+        $sentinel = new Redis();
+        $sentinel->connect('127.0.0.1', (int) explode(':', getenv('PLAIT_SENTINEL_NODES'))[1]);
+        [, $port] = $sentinel->rawCommand('SENTINEL', 'get-master-addr-by-name', 'mymaster');
+        $retry(fn () => $redis(60, (int) $port)->rPush('orders', $order));
+    },
+
+    'pipeline' => function () use ($pipeline, $order): void {
+        $push = fn () => $pipeline('SADD queues orders', "RPUSH orders $order");
+        exit(substr_count($push() ?: $push(), ':') === 2 ? 0 : 1);
+    },
+    'time-out' => function () use ($retry, $redis, $order): void {
+        $began = microtime(true);
+        $retry(fn () => $redis(2)->rPush('orders', $order), fn () => microtime(true) - $began > 2);
+    },
+    'server-error' => fn () => $retry(fn () => $send($store), fn ($error) => $error->getCode() < 2000),
+    'ignored-conflict' => function () use ($connect, $order): void {
+        try {
+            $connect()->execute_query('INSERT INTO orders (name) VALUES (?)', [$order]);
+        } catch (mysqli_sql_exception $error) {
+            exit($error->getCode() === 1213 ? 0 : 1);
+        }
+    },
+    'reader' => function (string $setting = 'SET NAMES utf8mb4') use ($connect, $send, $storeOnce, $store): void {
+        $send($storeOnce);
+        $reader = $connect('PLAIT_SQL_READER');
+        $reader->query($setting);
+        $found = $reader->execute_query('SELECT 1 FROM order_keys WHERE name = ?', [getenv('PLAIT_ORDER')]);
+        $found->num_rows > 0 && $send($store);
+    },
+    'push' => fn () => $redis()->rPush('orders', $order),
+    'lock' => function () use ($redis, $connect): void {
+        $redis()->set('lock', '1', ['nx']) || exit(1);
+        $db = $connect();
+        $left = $db->query('SELECT qty FROM stock')->fetch_column() - 1;
+        $db->query("UPDATE stock SET qty = $left");
+        $redis()->del('lock');
+    },
+
+    'transfer' => fn () => $send(...$atomic($debit, $credit)),
+    'retried-transfer' => fn () => $retry(fn () => $send(...$atomic($debit, $credit))),
+    'half-transfer' => fn () => $send($debit, $credit),
+    'random-amount' => fn () => $send('UPDATE stock SET qty = qty - ' . random_int(1, 100_000)),
+    'compensation' => fn () => $retry(function () use ($send, $storeOnce, $order): void {
+        $attempt = uniqid();
+        try {
+            $send("INSERT INTO ledger VALUES ('$attempt', '$order', -1)", $storeOnce);
+        } catch (Exception $error) {
+            $send("INSERT INTO ledger SELECT 'un$attempt', name, 1 FROM ledger WHERE id = '$attempt'");
+            throw $error;
+        }
+    }),
+    'migration' => function (string $guard = '') use ($connect, $send): void {
+        if ($connect()->query('SELECT 1 FROM jobs')->num_rows === 0) {
+            $send("CREATE TABLE $guard notes (id INT PRIMARY KEY)", "INSERT INTO jobs VALUES ('notes')");
+        }
+    },
+
+    'enqueue' => fn () => $send("INSERT INTO jobs VALUES ('$order')"),
+    'drain' => fn () => $drain($apart),
+    'worker' => fn () => $poll($apart),
+    'atomic-worker' => fn () => $poll($atomic),
+    'popping-worker' => function () use ($redis, $send, $retry): void {
+        for ($cache = $redis();;) {
+            foreach (array_slice($cache->blPop('orders', 1) ?: [], 1) as $job) {
+                usleep(200_000);
+                $retry(fn () => $send("INSERT IGNORE INTO order_keys VALUES ('$job')"));
+            }
+        }
+    },
+    // It puts a job that has failed aside for some seconds, and goes on with others.
+    'patient-worker' => function () use ($connect, $send): void {
+        for ($due = [], $db = $connect();; usleep(50_000)) {
+            foreach ($db->query('SELECT name FROM jobs')->fetch_all() as [$job]) {
+                try {
+                    if (($due[$job] ?? 0) < microtime(true)) {
+                        $send("INSERT INTO orders (name) VALUES ('$job')", "DELETE FROM jobs WHERE name = '$job'");
+                    }
+                } catch (Exception) {
+                    $due[$job] = microtime(true) + 6;
+                }
+            }
+        }
+    },
+    'restless-worker' => function () use ($send): void {
+        while ($send("INSERT INTO orders (name) VALUES ('noise')")) {
+            usleep(100_000);
+        }
+    },
+    // A server with a pool of three, to which a conflict does not return its connection.
+    'leaking-server' => function (string $path) use ($connect): void {
+        @unlink($path);
+        [$server, $leaked, $db] = [stream_socket_server("unix://$path"), [], null];
+        for (; $client = stream_socket_accept($server, -1); fclose($client)) {
+            try {
+                $db ??= count($leaked) < 3 ? $connect() : throw new Exception('the pool is empty');
+                $db->execute_query('INSERT INTO orders (name) VALUES (?)', [trim(fgets($client))]);
+                fwrite($client, 'ok');
+            } catch (Exception $error) {
+                [$leaked, $db] = [$error->getCode() === 1213 ? [...$leaked, $db] : $leaked, null];
+            }
+        }
+    },
+    'ask' => function (string $path) use ($order): void {
+        fwrite($server = stream_socket_client("unix://$path"), "$order\n");
+        exit(stream_get_contents($server) === 'ok' ? 0 : 1);
+    },
+];
+
+$programs[$argv[1]](...array_slice($argv, 2));

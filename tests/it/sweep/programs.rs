@@ -1,0 +1,165 @@
+//! Sweeps of `programs.php`, with no query unless a test gives one: unseen commits, each fault, and verdicts by the effect.
+
+use super::{line, make_tables, verdict};
+use crate::readings::list;
+use plait_tests::cluster::{Cluster, Ran};
+use plait_tests::need;
+use plait_tests::tree::root;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub fn make_more_tables(cluster: &Cluster) {
+    let tables = "CREATE TABLE jobs (name VARCHAR(80) PRIMARY KEY); \
+        CREATE TABLE ledger (id VARCHAR(80) PRIMARY KEY, name VARCHAR(80), qty INT); \
+        CREATE TABLE accounts (id INT PRIMARY KEY, balance INT); INSERT INTO accounts VALUES (1, 0), (2, 0)";
+    cluster.plait(&["sql", "-e", tables]).ok();
+}
+
+pub fn start(test: &str) -> Option<Cluster> {
+    need::program("php").then(|| Cluster::up(test)).inspect(make_tables).inspect(make_more_tables)
+}
+
+pub fn program(words: &str) -> String {
+    let modules =
+        ["mysqlnd", "mysqli", "igbinary", "redis"].map(|name| format!("-d extension={name}")).join(" ");
+    format!("php -n {modules} '{}' {words}", root().join("tests/it/sweep/programs.php").display())
+}
+
+pub fn sweep(cluster: &Cluster, words: &str, options: &[&str]) -> Ran {
+    let late = if options.contains(&"--late-by") { "" } else { "--late-by 50ms" };
+    cluster.shell(&format!("plait sweep --json {late} {} -- {}", line(options), program(words)))
+}
+
+/// The failures of the cases with this fate.
+pub fn failures<'a>(swept: &'a Value, fate: &str) -> BTreeSet<&'a str> {
+    list(&swept["cases"])
+        .iter()
+        .filter(|case| case["fate"] == fate)
+        .map(|case| case["failure"].as_str().unwrap())
+        .collect()
+}
+
+#[track_caller]
+pub fn has(value: &Value, text: &str) {
+    assert!(value.to_string().contains(text), "{text} is not in {value:#}");
+}
+
+#[test]
+fn each_way_to_commit_gets_its_cases() {
+    let Some(cluster) = start("sweep-commits") else { return };
+    let function = "DELIMITER //\nCREATE FUNCTION place(n TEXT) RETURNS INT BEGIN INSERT INTO orders (name) VALUES (n); RETURN 1; END//";
+    cluster.shell(&format!("echo '{function}' | plait sql")).ok();
+
+    for name in ["second-begin", "chain", "autocommit", "function", "comment", "random-key", "sentinel"] {
+        let swept = verdict(&sweep(&cluster, name, &[]), 1);
+        assert_eq!(swept["findings"][0]["harm"], "doubled", "{name}");
+        assert!(failures(&swept, "harmful").contains("answer-lost"), "{name}: {swept:#}");
+        assert_eq!(swept["doubts"], json!([]), "{name}");
+    }
+    for name in ["subscriber-2", "subscriber-3"] {
+        let swept = verdict(&sweep(&cluster, name, &[]), 3);
+        has(&swept["differences"], "value of paid +2, usually +1");
+        assert_eq!(list(&swept["doubts"]).len(), 1, "{swept:#}");
+    }
+    has(
+        &verdict(&sweep(&cluster, "sometimes", &["--orders", super::ORDERS]), 3)["doubts"],
+        "no case has failed 1 write",
+    );
+}
+
+/// Each program is harmed by one fault, and by no other.
+pub fn finds_each_single_fault(cluster: &Cluster) {
+    for (name, options, failure, harm) in [
+        ("pipeline", &[][..], "pipeline-lost", "doubled"),
+        ("time-out", &["--late-by", "20s"], "answer-late", "doubled"),
+        ("server-error", &[], "ambiguous-commit", "doubled"),
+        ("ignored-conflict", &[], "conflict", "lost"),
+        ("reader", &["--stale-reads"], "stale-read", "lost"),
+        ("push", &["--lost-writes"], "write-lost", "lost"),
+    ] {
+        let swept = verdict(&sweep(cluster, name, options), 1);
+        assert_eq!(
+            (failures(&swept, "harmful"), &swept["findings"][0]["harm"]),
+            ([failure].into(), &json!(harm)),
+            "{swept:#}"
+        );
+    }
+}
+
+#[test]
+fn each_fault_finds_the_program_that_only_it_harms() {
+    let Some(cluster) = start("sweep-faults") else { return };
+    finds_each_single_fault(&cluster);
+
+    verdict(&sweep(&cluster, "reader 'SET wsrep_sync_wait = 1'", &["--stale-reads"]), 0);
+    verdict(&sweep(&cluster, "push", &[]), 0);
+    has(&verdict(&sweep(&cluster, "push", &["--stale-reads"]), 3)["sentence"], "$PLAIT_SQL_READER");
+
+    // The lock has no expiry, so it stays after a failure.
+    let swept = verdict(
+        &sweep(
+            &cluster,
+            "lock",
+            &["--lost-writes", "--wait-limit", "1ms", "--before", "plait cache DEL lock"],
+        ),
+        1,
+    );
+    assert_eq!(swept["findings"][0]["harm"], "stuck");
+    assert!(
+        failures(&swept, "differs").contains("failover-race")
+            && !failures(&swept, "differs").contains("race"),
+        "{swept:#}"
+    );
+}
+
+#[test]
+fn transfers_and_migrations_are_judged_by_their_effect() {
+    let Some(cluster) = start("sweep-effects") else { return };
+    assert_eq!(
+        verdict(&sweep(&cluster, "transfer", &[]), 0)["usual"],
+        json!(["moved within accounts.balance +10"])
+    );
+    let retried = verdict(&sweep(&cluster, "retried-transfer", &[]), 1);
+    assert_eq!(retried["findings"][0]["effect"], json!(["moved within accounts.balance +20, usually +10"]));
+    has(
+        &verdict(&sweep(&cluster, "half-transfer", &[]), 3)["sentence"],
+        "fails, and leaves accounts.balance −10, usually +0",
+    );
+    has(&verdict(&sweep(&cluster, "random-amount", &[]), 3)["sentence"], "stock.qty varies");
+
+    let check = [
+        "--check",
+        "SELECT SUM(balance) s FROM accounts HAVING s <> 0",
+        "--before",
+        "plait sql -e 'UPDATE accounts SET balance = 0'",
+    ];
+    let finding = verdict(&sweep(&cluster, "half-transfer", &check), 1)["findings"][0].take();
+    has(&finding["reaction"], "It gave up");
+    has(&finding["remedy"], "one transaction");
+
+    let reset = ["--before", "plait sql -e 'DROP TABLE IF EXISTS notes; DELETE FROM jobs'"];
+    let finding = verdict(&sweep(&cluster, "migration", &reset), 1)["findings"][0].take();
+    assert_eq!((&finding["harm"], &finding["remedy"]), (&json!("stuck"), &json!("")));
+    verdict(&sweep(&cluster, "migration 'IF NOT EXISTS'", &reset), 0);
+}
+
+#[test]
+fn a_compensation_is_no_harm_and_can_be_accepted() {
+    let Some(cluster) = start("sweep-accept") else { return };
+    let swept = verdict(&sweep(&cluster, "compensation", &[]), 3);
+    assert_eq!(swept["differences"][0]["effect"], "ledger +3, usually +1");
+    verdict(&sweep(&cluster, "compensation", &["--accept"]), 0);
+
+    let file = cluster.home.join("plait-sweep.accepted");
+    let from_windows = format!("\u{feff}{}", std::fs::read_to_string(&file).unwrap().replace('\n', " \r\n"));
+    std::fs::write(&file, from_windows.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>())
+        .unwrap();
+    assert_eq!(verdict(&sweep(&cluster, "compensation", &[]), 0)["differences"][0]["state"], "accepted");
+
+    verdict(&sweep(&cluster, "half-transfer", &[]), 3);
+    has(
+        &verdict(&sweep(&cluster, "compensation", &["--accepted", "missing", "--junit", "j.xml"]), 2),
+        "can't read missing",
+    );
+    assert!(std::fs::read_to_string(cluster.home.join("j.xml")).unwrap().contains("errors=\"1\""));
+}

@@ -1,0 +1,104 @@
+//! Sweeps of applications whose work goes on after the command.
+
+use super::programs::{failures, has, program, start, sweep};
+use super::{ORDERS, verdict};
+use crate::readings::list;
+use serde_json::json;
+
+/// The first worker's `INSERT INTO orders (name) VALUES (?)`.
+const INSERT: &str = "17a29aa9:1";
+
+#[test]
+fn a_crash_doubles_a_job_unless_it_is_one_transaction() {
+    let Some(cluster) = start("sweep-worker") else { return };
+    let swept = verdict(
+        &sweep(&cluster, "enqueue", &["--worker", &program("worker"), "--case", &format!("crash:{INSERT}")]),
+        1,
+    );
+    let finding = &swept["findings"][0];
+    assert_eq!(finding["effect"], json!(["orders +2, usually +1"]));
+    let mut lanes: Vec<String> = list(&finding["sequence"])
+        .iter()
+        .map(|it| format!("{} {}", it["lane"], it["client"].as_str().unwrap()))
+        .collect();
+    lanes.dedup();
+    assert_eq!(lanes, ["1 command", "2 worker 1", "3 worker 1"]);
+
+    let swept = verdict(&sweep(&cluster, "enqueue", &["--worker", &program("atomic-worker")]), 0);
+    assert!(failures(&swept, "sound").contains("crash"));
+    assert!(!swept["recorded"].to_string().contains("accounts"), "the heartbeat is background");
+}
+
+#[test]
+fn a_job_that_is_popped_and_not_noted_is_lost() {
+    let Some(cluster) = start("sweep-pop") else { return };
+    let swept =
+        verdict(&sweep(&cluster, "push", &["--worker", &program("popping-worker"), "--wait-limit", "8s"]), 1);
+    let finding = &swept["findings"][0];
+    assert_eq!(finding["failure"], "the answer to `BLPOP orders` is lost");
+    has(&finding["outcome"], "not stored, even after");
+    has(&finding["remedy"], "LMOVE");
+    has(&swept["recorded"], "INSERT IGNORE INTO order_keys");
+}
+
+#[test]
+fn a_late_order_is_no_loss_and_a_late_duplicate_is_found() {
+    let Some(cluster) = start("sweep-late") else { return };
+    let cases = ["request-lost", "answer-lost"].map(|failure| format!("--case={failure}:{INSERT}"));
+    let swept = verdict(
+        &sweep(&cluster, "enqueue", &["--worker", &program("patient-worker"), &cases[0], &cases[1]]),
+        1,
+    );
+
+    assert_eq!(
+        (failures(&swept, "sound"), failures(&swept, "harmful")),
+        (["request-lost"].into(), ["answer-lost"].into())
+    );
+    assert_eq!(swept["findings"][0]["harm"], "doubled");
+}
+
+#[test]
+fn the_requests_of_settle_and_of_a_process_in_the_background_get_failures() {
+    let Some(cluster) = start("sweep-later") else { return };
+    let swept = verdict(&sweep(&cluster, "enqueue", &["--settle", &program("drain"), "--orders", ORDERS]), 1);
+    assert_eq!(swept["findings"][0]["harm"], "doubled");
+
+    let later = format!("(sleep 0.3; {}) &", program("server-error"));
+    let swept = verdict(&super::sweep(&cluster, &later, &["--case", "ambiguous-commit:84405615:1"]), 1);
+    assert_eq!(swept["findings"][0]["harm"], "doubled");
+}
+
+#[test]
+fn a_pool_that_leaks_is_found_and_later_cases_still_count() {
+    let Some(cluster) = start("sweep-leak") else { return };
+    let swept = verdict(
+        &sweep(&cluster, "ask pool", &["--worker", &program("leaking-server pool"), "--wait-limit", "2s"]),
+        1,
+    );
+
+    assert_eq!((failures(&swept, "harmful"), &swept["doubts"]), (["conflict"].into(), &json!([])));
+    has(&swept["sentence"], "after 3 such failures the application does not work again");
+}
+
+#[test]
+fn a_worker_that_never_starts_or_never_rests_is_named() {
+    let Some(cluster) = start("sweep-bad-worker") else { return };
+    for (worker, reason) in [
+        ("echo no broker; exit 3", "exit code 3: no broker"),
+        ("true", "ended with exit code 0"),
+        ("sleep 600", "the worker `sleep 600` does not start"),
+        (&program("restless-worker"), "a worker never rests"),
+    ] {
+        has(
+            &verdict(
+                &sweep(
+                    &cluster,
+                    "enqueue",
+                    &["--worker", worker, "--command-limit", "5s", "--wait-limit", "1s"],
+                ),
+                6,
+            ),
+            reason,
+        );
+    }
+}
