@@ -54,11 +54,11 @@ fn another_writer_refuses_a_sweep_and_is_named() {
         let sweeping = scope.spawn(|| sweep(&cluster, "true", &["--wait-limit", "1s"]));
         while !sweeping.is_finished() {
             Raw::try_open(cluster.base + 6)
-                .map(|mut other| other.query("INSERT INTO orders (name) VALUES (SLEEP(0.02))"));
+                .map(|mut other| other.query("INSERT INTO orders (name) VALUES ('other')"));
         }
         sweeping.join().unwrap()
     });
-    refused(swept, 6, "`INSERT INTO orders (name) VALUES (SLEEP(?))` came while no command ran");
+    refused(swept, 6, "`INSERT INTO orders (name) VALUES (?)` came while no command ran");
 }
 
 #[test]

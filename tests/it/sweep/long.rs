@@ -136,7 +136,10 @@ fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() 
     if need::program("php") {
         programs::make_more_tables(&cluster);
         programs::finds_each_single_fault(&cluster);
-        assert_eq!(verdict(&programs::sweep(&cluster, "sentinel", &[]), 1)["findings"][0]["harm"], "doubled");
+        // Plait's SQL has no COMMIT AND CHAIN.
+        for name in ["sentinel", "chain"] {
+            assert_eq!(verdict(&programs::sweep(&cluster, name, &[]), 1)["findings"][0]["harm"], "doubled");
+        }
     }
 
     a_refusal_of_the_cache_is_that_of_a_replica(&cluster);

@@ -86,6 +86,7 @@ $programs = [
     'sentinel' => function () use ($retry, $redis, $order): void {
         $sentinel = new Redis();
         $sentinel->connect('127.0.0.1', (int) explode(':', getenv('PLAIT_SENTINEL_NODES'))[1]);
+        $sentinel->auth('plait');
         [, $port] = $sentinel->rawCommand('SENTINEL', 'get-master-addr-by-name', 'mymaster');
         $retry(fn () => $redis(60, (int) $port)->rPush('orders', $order));
     },
@@ -125,6 +126,7 @@ $programs = [
     'transfer' => fn () => $send(...$atomic($debit, $credit)),
     'retried-transfer' => fn () => $retry(fn () => $send(...$atomic($debit, $credit))),
     'half-transfer' => fn () => $send($debit, $credit),
+    'message' => fn () => [$send($store), $retry(fn () => $redis()->publish('mail', $order))],
     'random-amount' => fn () => $send('UPDATE stock SET qty = qty - ' . random_int(1, 100_000)),
     'compensation' => fn () => $retry(function () use ($send, $storeOnce, $order): void {
         $attempt = uniqid();

@@ -50,7 +50,7 @@ fn each_way_to_commit_gets_its_cases() {
     let function = "DELIMITER //\nCREATE FUNCTION place(n TEXT) RETURNS INT BEGIN INSERT INTO orders (name) VALUES (n); RETURN 1; END//";
     cluster.shell(&format!("echo '{function}' | plait sql")).ok();
 
-    for name in ["second-begin", "chain", "autocommit", "function", "comment", "random-key", "sentinel"] {
+    for name in ["second-begin", "autocommit", "function", "comment", "random-key", "sentinel"] {
         let swept = verdict(&sweep(&cluster, name, &[]), 1);
         assert_eq!(swept["findings"][0]["harm"], "doubled", "{name}");
         assert!(failures(&swept, "harmful").contains("answer-lost"), "{name}: {swept:#}");
@@ -126,6 +126,10 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
         "fails, and leaves accounts.balance −10, usually +0",
     );
     has(&verdict(&sweep(&cluster, "random-amount", &[]), 3)["sentence"], "stock.qty varies");
+    has(
+        &verdict(&sweep(&cluster, "message", &[]), 3)["sentence"],
+        "commits of `PUBLISH mail` +2, usually +1",
+    );
 
     let check = [
         "--check",

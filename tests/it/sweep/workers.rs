@@ -63,6 +63,16 @@ fn the_requests_of_settle_and_of_a_process_in_the_background_get_failures() {
     let swept = verdict(&sweep(&cluster, "enqueue", &["--settle", &program("drain"), "--orders", ORDERS]), 1);
     assert_eq!(swept["findings"][0]["harm"], "doubled");
 
+    let past = format!(
+        "{}; (sleep 0.3; PLAIT_SQL=${{PLAIT_SQL_NODES%%,*}} {}) &",
+        program("enqueue"),
+        program("drain")
+    );
+    has(
+        &verdict(&super::sweep(&cluster, &past, &["--time-limit", "1ms"]), 3)["doubts"],
+        "a node's own SQL port",
+    );
+
     let later = format!("(sleep 0.3; {}) &", program("server-error"));
     let swept = verdict(&super::sweep(&cluster, &later, &["--case", "ambiguous-commit:84405615:1"]), 1);
     assert_eq!(swept["findings"][0]["harm"], "doubled");

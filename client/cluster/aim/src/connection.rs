@@ -167,7 +167,9 @@ impl<'a> Connection<'a> {
         let transaction = &mut self.transaction;
         transaction.is_working |= place.is_some() && request.kind > Kind::Rollback;
         transaction.is_delayed = request.is_delayed;
-        if request.kind == Kind::Write && (request.outcome == Outcome::Done || request.commits) {
+        if (request.kind == Kind::Write || request.publishes())
+            && (request.outcome == Outcome::Done || request.commits)
+        {
             let is_counted =
                 request.service == Service::Sql && !matches!(request.change, Change::Schema | Change::Opaque);
             transaction.first_write.get_or_insert_with(|| request.clone());

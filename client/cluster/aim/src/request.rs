@@ -196,7 +196,7 @@ pub struct Request {
     pub outcome: Outcome,
     /// True if it has made writes permanent.
     pub commits: bool,
-    /// True if it is a write that has changed something, and was committed.
+    /// True if it is a write that has changed something, or a message, and was committed.
     pub is_stored: bool,
     /// The number of rows or values in its answer, up to a few.
     pub yields: u8,
@@ -213,6 +213,11 @@ pub struct Request {
 }
 
 impl Request {
+    /// True for a message to subscribers. A replica takes it as it takes a read, but it has an effect as a write has.
+    pub fn publishes(&self) -> bool {
+        ["PUBLISH", "SPUBLISH"].contains(&&*self.verb)
+    }
+
     /// It is the same for the requests that an idle application repeats.
     pub fn habit(&self) -> (u32, u8) {
         (self.form, self.yields)

@@ -32,7 +32,10 @@ const PROBE_TABLE: &str = "mysql.plait_probe";
 const CONFLICT: (u16, &str) =
     (1213, "40001Deadlock found when trying to get lock; try restarting transaction");
 const NOT_READY: (u16, &str) = (1047, "08S01WSREP has not yet prepared node for application use");
-const AMBIGUOUS: (u16, &str) = (1180, "HY000Got error 6 \"No such device or address\" during COMMIT");
+const AMBIGUOUS: (u16, &str) = (
+    1180,
+    "HY000Error while appending streaming replication fragment(provider status: Not connected to Primary Component)",
+);
 
 const GARBLED: Ending = Ending::Unread(Some("it does not keep to MySQL's protocol"));
 

@@ -144,9 +144,16 @@ impl Runner<'_> {
             }
 
             let is_alive = self.revive().await?;
-            let is_awaited = |harm: &Harm| self.baseline.works_later && harm.damage != Damage::Doubled;
-            if (is_alive || self.is_cause(&ran, &later)) && ran.harm.as_ref().is_none_or(is_awaited) {
-                ran.harm = Some(Damage::Stuck.told(clause));
+            if is_alive || self.is_cause(&ran, &later) {
+                ran.other_harm = Some(Damage::Stuck.told(clause));
+                // Work that only waits for a broken worker is no harm of its own. The last count tells whether it was lost.
+                let is_counted_again = is_alive && self.counts_orders() && self.options.before.is_none();
+                let is_awaited = |harm: &Harm| match harm.damage {
+                    Damage::Doubled => false,
+                    Damage::Lost if is_counted_again => false,
+                    _ => self.baseline.works_later,
+                };
+                ran.harm = ran.harm.filter(|harm| !is_awaited(harm)).or(ran.other_harm.clone());
             } else if !is_alive {
                 self.baseline
                     .doubts

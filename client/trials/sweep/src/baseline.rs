@@ -46,6 +46,8 @@ pub(crate) struct Baseline {
     pub short_wait: Duration,
     /// True if work may be done after the command has ended.
     pub works_later: bool,
+    /// True if such work or a poll was seen. Otherwise the workers are only servers.
+    pub has_queue: bool,
     /// True if `--settle` itself writes.
     pub settle_works: bool,
     /// True if the command works again without `--before`.
@@ -161,6 +163,7 @@ impl Runner<'_> {
             self.judge(&mut ran, &before).await?;
         }
 
+        self.stage.find_bypasses(&mut ran).await?;
         if is_first && self.has_leftovers() {
             self.baseline.doubts.push(
                 "the command leaves a process running, which is killed; give that as --worker".to_owned(),
@@ -237,13 +240,13 @@ impl Runner<'_> {
             && last.requests.iter().any(|it| it.commits && baseline.is_of_settle(it));
         let is_worked_later =
             |it: &Request| it.commits && it.at > last.took + LATER && !baseline.is_of_settle(it);
-        let has_workers = baseline.works_later
-            || !self.stage.workers.is_empty()
-            || last.requests.iter().any(is_worked_later);
+        let was_seen = baseline.works_later || last.requests.iter().any(is_worked_later);
+        let has_workers = was_seen || !self.stage.workers.is_empty();
+        baseline.has_queue = was_seen || baseline.settle_works;
         baseline.works_later = has_workers || baseline.settle_works;
 
         baseline.quiet = if has_workers { LATER } else { QUIET + pause };
-        baseline.quiet_after_fault = if has_workers { REACTION + pause * 3 / 2 } else { baseline.quiet };
+        baseline.quiet_after_fault = if was_seen { REACTION + pause * 3 / 2 } else { baseline.quiet };
         baseline.short_wait = SHORT_WAIT_MIN + 2 * baseline.span.max(pause);
     }
 
@@ -293,7 +296,7 @@ impl Runner<'_> {
                 it.change == Change::Opaque || it.shape.ends_with('…') || it.targets.concat().contains('?');
             it.kind == Kind::Write
                 && it.service == Service::Sql
-                && (is_unclear || it.shape.to_lowercase().contains(&table.to_lowercase()))
+                && (is_unclear || it.shape.replace("``", "`").to_lowercase().contains(&table.to_lowercase()))
         };
         let tables = baseline
             .usual
@@ -316,30 +319,39 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// Runs the command in a way that the baseline does not. Its writes may differ, and are no strays.
+    /// Runs the command in a way that the baseline does not.
     async fn experiment(&mut self, orders: &[u64]) -> Res<Ran> {
         let (mut ran, before) = self.perform(orders, None).await?;
         ran.is_quiet = self.stage.await_quiet(self.baseline.quiet_after_fault).await?;
         self.judge(&mut ran, &before).await?;
-        if self.options.before.is_some() {
-            self.strays.allow(&ran.requests);
+        if self.options.before.is_none() {
+            self.strays.note(&ran.requests);
         }
         self.close(&ran).await.map(|_| ran)
     }
 
     async fn can_repeat(&mut self) -> Res<bool> {
+        let mut runs = Vec::new();
         for _ in 0..REPEATS {
             let orders = self.new_orders(1);
             let ran = self.experiment(&orders).await?;
-            let is_idle =
+            // A migration that is done has nothing left to write.
+            let may_do_nothing =
                 self.baseline.usual.copies.is_empty() && !self.baseline.works_later && !self.has_rules();
             if ran.successes() == 0
-                || (ran.harm.is_some() || ran.lacks_work && self.baseline.works_later) && !is_idle
+                || (ran.harm.is_some() || ran.lacks_work && self.baseline.works_later) && !may_do_nothing
             {
                 // The data may be right only if `--before` has run as often as the command.
                 return self.prepare(&orders).await.map(|()| false);
             }
+            runs.push(ran.requests);
         }
+
+        // Without `--before` the command may take another path, which is not the one under test.
+        self.strays.allow(
+            runs[0].iter().filter(|it| runs.iter().all(|run| run.iter().any(|other| other.key == it.key))),
+        );
+        runs.iter().for_each(|run| self.strays.note(run));
         Ok(true)
     }
 

@@ -18,7 +18,7 @@ const ACCEPTING: &str = "00010000";
 
 /// One end of a connection to such a door.
 #[derive(Debug, PartialEq, Eq)]
-struct Socket {
+pub(crate) struct Socket {
     /// The port of the client, and that of the node.
     ports: (u16, u16),
     /// The inode, if this is the client's end and the connection is open.
@@ -77,7 +77,7 @@ impl Sockets {
         Ok(sockets)
     }
 
-    fn read(&self) -> Vec<Socket> {
+    pub fn read(&self) -> Vec<Socket> {
         let tables =
             ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
         let lines = tables.iter().flat_map(|table| table.lines());
@@ -85,8 +85,7 @@ impl Sockets {
     }
 
     /// Names the ports that others than Plait have used since then, or keep open. `of_doors` are the front doors' own ports.
-    pub fn bypassed_since(&self, of_doors: &BTreeSet<u16>) -> BTreeSet<String> {
-        let mut sockets = self.read();
+    pub fn bypassed(&self, mut sockets: Vec<Socket>, of_doors: &BTreeSet<u16>) -> BTreeSet<String> {
         sockets.retain(|socket| !of_doors.contains(&socket.ports.0));
         let holders = holders();
         let holder =

@@ -37,8 +37,9 @@ impl Runner<'_> {
             has_changed = true;
             ran.orders.iter_mut().for_each(|order| order.copies = self.census.copies(order.number).clone());
             if ran.harm.is_none() || is_lost(ran) {
-                ran.harm =
-                    Comparison { usual: &self.baseline.usual, naming: &self.naming, ran }.harm_to_copies();
+                ran.harm = Comparison { usual: &self.baseline.usual, naming: &self.naming, ran }
+                    .harm_to_copies()
+                    .or(ran.other_harm.clone());
                 // The rest of a late order's effect is mixed with that of other runs.
                 ran.differences.clear();
             }
@@ -56,7 +57,9 @@ impl Runner<'_> {
             |(write, found, usual): (&Request, usize, usize)| found < usual && self.strays.is_owed(write);
         let is_unfinished = || ran.successes() > 0 && self.baseline.usual.counted(&ran.requests).any(is_owed);
         let has_time = ran.watched.is_some_and(|(since, _)| since.elapsed() < self.options.wait_limit);
-        has_time && (is_lost(ran) && self.options.before.is_none() || !is_invalid && is_unfinished())
+        has_time
+            && (is_lost(ran) && self.options.before.is_none()
+                || self.baseline.has_queue && !is_invalid && is_unfinished())
     }
 
     /// Lets the application idle for a moment, and returns what it has sent.

@@ -220,12 +220,17 @@ pub(crate) fn findings(
         let was_awaited = baseline.works_later && matches!(harm.damage, Damage::Lost | Damage::Broken(_));
         let when =
             if was_awaited { format!(", even after {}", text::span(ran.waited())) } else { String::new() };
+        let mut elsewhere = ran.orders[0]
+            .copies
+            .keys()
+            .filter(|store| was_awaited && !baseline.usual.copies.contains_key(store));
+        let kept = elsewhere.next().map(|(_, name)| format!(" The order's name is still in {}.", code(name)));
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
             failure: clause(tried.case.failure, request),
             request: request.shape.clone(),
-            reaction: reaction.sentence,
+            reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,
             effect: told(&ran.differences),
             repeat: repeat(ctx, options, tried.case),

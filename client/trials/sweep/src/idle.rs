@@ -89,7 +89,7 @@ impl Runner<'_> {
                     requests.iter().filter(|it| it.yields == 0 && it.kind != Kind::Setup).map(Request::habit),
                 );
             }
-            self.strays.allow(&requests);
+            self.strays.allow(requests.iter().filter(|it| matches!(it.client, Client::Worker(_))));
 
             let of_data = || requests.iter().filter(|it| it.kind != Kind::Setup);
             match of_data().filter(|it| seen.insert(it.habit()) || is_work(it)).collect::<Vec<_>>().pop() {

@@ -143,11 +143,12 @@ impl Comparison<'_> {
                 Change::Accumulates | Change::Opaque => !write.is_poll,
                 // Beside a table, this is usually a job, whose result is measured.
                 Change::Adds => !uses_sql,
-                Change::Sets | Change::Schema => false,
+                Change::Sets | Change::Schema => write.publishes(),
             };
             let is_repeated = found > usual && piles_up && !is_measured(write);
-            let is_missing =
-                found < usual && self.ran.successes() > 0 && (write.service == Service::Sql || !uses_sql);
+            let is_missing = found < usual
+                && self.ran.successes() > 0
+                && (write.service == Service::Sql || write.publishes() || !uses_sql);
             (is_repeated || is_missing) && !self.has_other_way(write)
         };
 

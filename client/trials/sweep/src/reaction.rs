@@ -50,12 +50,13 @@ impl Trace<'_> {
         own.find(|it| it.kind != Kind::Setup || is_same(it)).filter(|it| is_same(it) && !it.is_poll)
     }
 
-    /// The first usual write that was not stored.
+    /// The first usual write that was not stored. One to a table says more than one to the cache.
     fn missing(&self) -> Option<&Request> {
         self.baseline
             .usual
             .counted(&self.ran.requests)
-            .find(|(_, found, usual)| *found < usual * self.ran.orders.len())
+            .filter(|(_, found, usual)| *found < usual * self.ran.orders.len())
+            .min_by_key(|(write, ..)| write.service)
             .map(|(write, ..)| write)
     }
 
@@ -151,10 +152,8 @@ impl Trace<'_> {
                 && (it.names_order || it.at <= self.failed.at)
         });
 
-        let sentence = format!(
-            "{} had taken the job from its queue, and the worker had stored nothing since.",
-            code(&pop.shape)
-        );
+        let sentence =
+            format!("{} had taken the job from its queue, and no later write has kept it.", code(&pop.shape));
         let remedy = "Take a job and note it in one step, as LMOVE and XREADGROUP do, and remove it only when it is done.";
         reaction(("pop", pop.key), sentence, remedy).filter(|_| self.damage == Damage::Lost && !is_kept)
     }
@@ -166,9 +165,9 @@ impl Trace<'_> {
             .later
             .iter()
             .any(|it| it.key == self.failed.key && it.is_of_second_run == self.failed.is_of_second_run);
-        let write = self.missing().filter(|it| {
-            is_told && !is_repeated && !self.baseline.works_later && it.change != Change::Schema
-        })?;
+        let write = self
+            .missing()
+            .filter(|it| !is_repeated && !self.baseline.works_later && it.change != Change::Schema)?;
 
         if self.ran.successes() > 0 {
             let remedy =
@@ -177,12 +176,13 @@ impl Trace<'_> {
                 ("ignores", write.key),
                 "It did not repeat the lost work, and confirmed the order.",
                 remedy,
-            );
+            )
+            .filter(|_| is_told && !self.failed.commits);
         }
         let remedy = "Put all parts into one transaction. Where that can't be, as for a payment, store the order first, \
             and let a job finish or undo the rest.";
         reaction(("gives up", write.key), "It gave up, and left a part of its work done.", remedy)
-            .filter(|_| self.earlier.iter().any(|it| it.is_stored))
+            .filter(|_| self.ran.requests.iter().any(|it| it.is_stored))
     }
 
     /// States only what was seen.

@@ -1,6 +1,7 @@
 //! One run of the user's command, with or without a failure, from `--before` to the checks.
 
 use crate::baseline::Baseline;
+use crate::bypass::Sockets;
 use crate::census::Census;
 use crate::data::{Copies, Gauge, Reading, Store};
 use crate::effect::{Difference, Effect};
@@ -52,10 +53,13 @@ pub(crate) struct Ran {
     pub is_quiet: bool,
     /// The ports of nodes that were used past the front doors. Only the baseline looks for them.
     pub bypassed: BTreeSet<String>,
+    pub sockets: Option<Sockets>,
 
     pub effect: Effect,
     pub differences: Vec<Difference>,
     pub harm: Option<Harm>,
+    /// The harm that remains if a lost order comes after all: the application had not worked again.
+    pub other_harm: Option<Harm>,
     /// True if the command has succeeded, and a part of its work is not there.
     pub lacks_work: bool,
     /// The time at which the command had ended, and that of the last look at the data.
@@ -328,7 +332,9 @@ impl<'a> Runner<'a> {
         match ran.harm.as_ref().map(|harm| harm.damage) {
             _ if !self.baseline.works_later => Duration::ZERO,
             Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
-            None if ran.lacks_work || !ran.differences.is_empty() && !self.has_rules() => {
+            None if self.baseline.has_queue
+                && (ran.lacks_work || !ran.differences.is_empty() && !self.has_rules()) =>
+            {
                 self.baseline.short_wait
             }
             _ => Duration::ZERO,
@@ -344,8 +350,11 @@ impl<'a> Runner<'a> {
             return Ok(None);
         }
 
+        let differences = ran.differences.clone();
         self.stage.settle(ran.orders[0].number, true).await?;
         self.observe(ran, before).await?;
+        ran.differences = differences;
+
         let clause = format!(
             "the command of --settle takes no more work for {}, and ends with exit code 0; its next run finds the job",
             text::span(silence)

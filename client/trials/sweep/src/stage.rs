@@ -215,21 +215,29 @@ impl Stage<'_> {
         }
     }
 
-    async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>, sockets: Option<Sockets>) -> Res<Ran> {
+    /// Notes the ports of nodes that one of the first runs has used so far.
+    pub async fn find_bypasses(&self, ran: &mut Ran) -> Res<()> {
+        // `plait sql` in `--settle` has reached a real server at its node's port.
+        let is_blurred = std::fs::remove_file(self.aside_file()).is_ok();
+        if let Some(before) = ran.sockets.as_ref().filter(|_| !is_blurred) {
+            let now = before.read();
+            ran.bypassed = before.bypassed(now, &self.proxy.read().await?.ports);
+        }
+        Ok(())
+    }
+
+    async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>) -> Res<Ran> {
         let (mut ran, began) = (Ran::default(), Instant::now());
+        ran.sockets = (!scene.baseline.is_known()).then(|| Sockets::now(self.ctx)).transpose()?;
         for order in scene.orders.iter().take(if fault.is_some() { 1 } else { usize::MAX }) {
             ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
         }
         ran.orders.extend(scene.second.lock().await.take());
         (ran.took, ran.watched) = (began.elapsed(), Some((Instant::now(), Instant::now())));
 
-        let bypassed = async || match &sockets {
-            Some(before) => Res::Ok(before.bypassed_since(&self.proxy.read().await?.ports)),
-            None => Ok(Default::default()),
-        };
         if self.options.settle.is_some() {
             self.await_quiet(QUIET).await?;
-            ran.bypassed = bypassed().await?;
+            self.find_bypasses(&mut ran).await?;
             for order in &ran.orders {
                 ran.has_settled_again |= self.settle(order.number, scene.baseline.is_known()).await?;
             }
@@ -239,10 +247,6 @@ impl Stage<'_> {
         // The first runs of a sweep do not know yet what is background.
         if scene.baseline.is_known() {
             self.await_end(scene, &mut ran, fault).await?;
-        }
-        // `plait sql` reaches a real server at its node's port.
-        if std::fs::remove_file(self.aside_file()).is_err() {
-            ran.bypassed = bypassed().await?;
         }
         Ok(ran)
     }
@@ -260,7 +264,6 @@ impl Stage<'_> {
         } else {
             None
         };
-        let sockets = (!baseline.is_known()).then(|| Sockets::now(self.ctx)).transpose()?;
         let plan = Plan {
             case: fault.map(|fault| fault.case),
             is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
@@ -269,7 +272,7 @@ impl Stage<'_> {
         };
         self.proxy.begin(plan).await?;
 
-        let act = async { self.act(&scene, fault, sockets).await.inspect(|_| scene.is_over.set(true)) };
+        let act = async { self.act(&scene, fault).await.inspect(|_| scene.is_over.set(true)) };
         match fault {
             Some(fault) => tokio::try_join!(act, self.intervene(&scene, fault, copy)).map(|(ran, ())| ran),
             None => act.await,

@@ -1,12 +1,12 @@
 //! Notes the writes that have come where no case has expected them: unknown ones, and usual ones outside their run.
 
 use crate::effect::Usual;
-use plait_control::aim::{Kind, Request};
+use plait_control::aim::Request;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Default)]
 pub(crate) struct Strays {
-    /// The keys and forms that need no further case: those of the baseline, and those of a worker's start.
+    /// The keys that need no further case: those of the baseline, and those of a worker's start.
     known: BTreeSet<u32>,
     /// Each write by its key, with the times that it has come.
     pub seen: BTreeMap<u32, (Request, u64)>,
@@ -17,7 +17,7 @@ pub(crate) struct Strays {
 
 /// True for a write that has changed something, and for a message that was published.
 pub(crate) fn has_effect(request: &Request) -> bool {
-    !request.is_delayed && (request.is_stored || request.commits && request.kind == Kind::Read)
+    !request.is_delayed && request.is_stored
 }
 
 impl Strays {

@@ -128,7 +128,7 @@ fn table(mut shape: &str) -> Option<String> {
     let after = if is_index { tokens.iter().position(|it| *it == "ON")? } else { 0 };
     let at = (after + 1..tokens.len()).find(|at| !is_among(BEFORE_TABLE, tokens[*at]))?;
     let name = if tokens.get(at + 1) == Some(&".") { tokens.get(at + 2)? } else { tokens[at] };
-    Some(name.trim_matches('`').to_lowercase())
+    Some(name.trim_matches('`').replace("``", "`").to_lowercase())
 }
 
 fn change(shape: &str, words: &[&str]) -> Change {
