@@ -15,7 +15,7 @@ use tokio::time::sleep;
 
 pub(crate) const WORKERS_MAX: usize = 16;
 const RESTART_AFTER: Duration = Duration::from_millis(100);
-const LOOK_EVERY: Duration = Duration::from_millis(30);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
 const NAMED_CHARS_MAX: usize = 60;
 
 pub(crate) struct Worker {
