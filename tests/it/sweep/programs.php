@@ -127,6 +127,18 @@ $programs = [
     'retried-transfer' => fn () => $retry(fn () => $send(...$atomic($debit, $credit))),
     'half-transfer' => fn () => $send($debit, $credit),
     'message' => fn () => [$send($store), $retry(fn () => $redis()->publish('mail', $order))],
+    'session' => function () use ($retry, $redis, $send, $store): void {
+        $key = 'session:' . uniqid();
+        $retry(fn () => [$redis()->hIncrBy($key, 'writes', 1), $redis()->expire($key, 30)]);
+        $send($store);
+    },
+    'mail-in-any-case' => function () use ($send, $store, $storeOnce): void {
+        try {
+            $send($store);
+        } finally {
+            $send($storeOnce);
+        }
+    },
     'random-amount' => fn () => $send('UPDATE stock SET qty = qty - ' . random_int(1, 100_000)),
     'compensation' => fn () => $retry(function () use ($send, $storeOnce, $order): void {
         $attempt = uniqid();

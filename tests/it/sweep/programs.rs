@@ -127,6 +127,11 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
     );
     has(&verdict(&sweep(&cluster, "random-amount", &[]), 3)["sentence"], "stock.qty varies");
     has(
+        &verdict(&sweep(&cluster, "mail-in-any-case", &[]), 3)["sentence"],
+        "fails, and leaves order_keys +1; orders +0, usually +1",
+    );
+    verdict(&sweep(&cluster, "session", &[]), 0);
+    has(
         &verdict(&sweep(&cluster, "message", &[]), 3)["sentence"],
         "commits of `PUBLISH mail` +2, usually +1",
     );

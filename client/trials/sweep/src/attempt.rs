@@ -1,7 +1,7 @@
 //! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
 
 use crate::cases::{Fate, Tried};
-use crate::effect::told;
+use crate::effect::{Aspect, signed, told};
 use crate::judge::{Damage, Harm};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
 use crate::shell::Exit;
@@ -176,6 +176,16 @@ impl Runner<'_> {
         }
     }
 
+    /// Begins the line of a command that has failed, with the rows that it has left as a usual run does.
+    fn left_by(&self, ran: &Ran) -> String {
+        let as_usual = ran.effect.iter().filter(|(it, found)| {
+            it.aspect == Aspect::Rows && self.baseline.usual.effect.get(it) == Some(found)
+        });
+        let rows: String =
+            as_usual.map(|(measure, amount)| format!("{measure} {}; ", signed(*amount))).collect();
+        format!("the command fails, and leaves {rows}")
+    }
+
     /// The fate of a case with these runs, and its reason. A harm or a difference counts only if each run has it.
     pub fn fate(&self, runs: &[Ran]) -> (Fate, String) {
         let harm = |ran: &Ran| {
@@ -198,7 +208,7 @@ impl Runner<'_> {
         if !self.has_rules() && !first.differences.is_empty() {
             let mut both = last.differences.clone();
             both.retain(|it| first.differences.iter().any(|other| other.measure == it.measure));
-            let how = if first.successes() == 0 { "the command fails, and leaves " } else { "" };
+            let how = if first.successes() == 0 { self.left_by(last) } else { String::new() };
             return (
                 Fate::Differs,
                 format!("{how}{}", told(if both.is_empty() { &first.differences } else { &both }).join("; ")),
@@ -212,7 +222,7 @@ impl Runner<'_> {
                     && !usual.writes.is_empty()
                     && usual.counted(&first.requests).all(|(_, found, usual)| found >= usual)
             }
-            false => usual.copies.keys().all(|store| order.copies.contains_key(store)),
+            false => usual.has_stored(&order.copies),
         };
         if first.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order)) {
             return (Fate::Unconfirmed, "the command failed, and its order is stored".to_owned());

@@ -259,7 +259,7 @@ impl Runner<'_> {
             .iter()
             .map(|it| (it.after.effect_since(&it.before, &self.naming), copies(it), &it.ran.requests[..]))
             .collect();
-        self.baseline.usual = Usual::of(&runs, restless);
+        self.baseline.usual = Usual::of(&runs, restless, self.gauge.now.expiring(&self.naming));
         self.gauge.narrow(&self.baseline.usual.effect);
     }
 

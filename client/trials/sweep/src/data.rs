@@ -41,6 +41,7 @@ pub(crate) struct State {
     cells: BTreeMap<(String, String), Amount>,
     /// The number of rows or elements that name each order.
     orders: BTreeMap<u64, usize>,
+    expires: bool,
 }
 
 /// The last known state of each source.
@@ -82,7 +83,11 @@ impl State {
         let moved =
             ways.into_iter().map(|(column, [up, down])| (Aspect::Moved(column.to_owned()), up.min(down)));
         let gone = before.amounts.iter().map(|(aspect, amount)| (aspect.clone(), -amount));
-        self.amounts.clone().into_iter().chain(gone).chain(moved)
+        // Of a table that stays, a column counts only if it was read both times.
+        let is_in_both =
+            |aspect: &Aspect| self.amounts.contains_key(aspect) && before.amounts.contains_key(aspect);
+        let steps = self.amounts.clone().into_iter().chain(gone);
+        steps.filter(move |(aspect, _)| is_in_both(aspect) || !is_in_both(&Aspect::Columns)).chain(moved)
     }
 }
 
@@ -97,6 +102,11 @@ impl Reading {
         }
         effect.retain(|_, amount| *amount != 0);
         effect
+    }
+
+    /// The stores of the keys that expire.
+    pub fn expiring(&self, naming: &Naming) -> BTreeSet<Store> {
+        self.0.iter().filter(|(_, state)| state.expires).map(|(source, _)| source.store(naming)).collect()
     }
 
     /// The copies of each order.
@@ -190,9 +200,9 @@ impl<'a> Gauge<'a> {
     /// Leaves out what the runs without a fault have shown to be needless.
     pub fn narrow(&mut self, usual: &Effect) {
         for (name, table) in &mut self.tables {
-            let grows =
-                usual.contains_key(&Measure { store: (Service::Sql, name.clone()), aspect: Aspect::Rows });
-            table.narrow(grows);
+            table.narrow(|aspect| {
+                usual.contains_key(&Measure { store: (Service::Sql, name.clone()), aspect })
+            });
         }
     }
 

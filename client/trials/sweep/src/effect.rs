@@ -1,6 +1,7 @@
 //! The *effect* of a run is its change of the data, in numbers. A case is compared with the runs without a fault.
 
 use crate::data::{Copies, Store, is_table};
+use crate::runs::Ran;
 use plait_control::aim::{Change, Naming, Request, Service, plain};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -76,14 +77,14 @@ impl Measure {
 }
 
 /// Says how a run differs, as in "orders +2, usually +1; stock.qty −2, usually −1".
-/// It leaves out the sums that have only followed the rows of their table.
+/// It leaves out the sums that have only followed the rows of their table, unless they take something away.
 pub(crate) fn told(differences: &[Difference]) -> Vec<String> {
     let follows_rows = |sum: &Difference| {
         let rows =
             differences.iter().find(|it| it.measure == sum.measure.rows() && it.measure != sum.measure);
         rows.is_some_and(|rows| sum.found.saturating_mul(rows.usual) == sum.usual.saturating_mul(rows.found))
     };
-    let shown = differences.iter().filter(|it| !follows_rows(it));
+    let shown = differences.iter().filter(|it| it.usual < 0 || !follows_rows(it));
     shown.map(|it| format!("{} {}, usually {}", it.measure, signed(it.found), signed(it.usual))).collect()
 }
 
@@ -112,6 +113,8 @@ pub(crate) struct Usual {
     pub effect: Effect,
     /// The measures on which they do not agree, or which move while the application is idle.
     pub varying: BTreeSet<Measure>,
+    /// The keys that only keep sessions or cached values beside the tables: they expire, and no measure of them changes.
+    pub transient: BTreeSet<Store>,
     /// The rows that are an order's own. It is empty if the command stores no name.
     pub copies: Copies,
     /// The writes that each run stores, in their order, each with its number of times.
@@ -121,8 +124,12 @@ pub(crate) struct Usual {
 }
 
 impl Usual {
-    /// Each run has its effect, the copies of its order, and its requests.
-    pub fn of(runs: &[(Effect, Copies, &[Request])], mut varying: BTreeSet<Measure>) -> Usual {
+    /// Each run has its effect, the copies of its order, and its requests. `transient` has all keys that expire.
+    pub fn of(
+        runs: &[(Effect, Copies, &[Request])],
+        mut varying: BTreeSet<Measure>,
+        mut transient: BTreeSet<Store>,
+    ) -> Usual {
         let (mut effect, mut copies, requests) = runs[0].clone();
         let differs =
             |measure: &&Measure| runs.iter().any(|(other, ..)| other.get(measure) != effect.get(measure));
@@ -139,7 +146,20 @@ impl Usual {
             counts.retain(|key, count| other.get(key) == Some(count));
         }
         let writes = requests.iter().filter_map(|it| Some((it.clone(), counts.remove(&it.key)?))).collect();
-        Usual { effect, varying, copies, writes, pair: None }
+
+        let uses_sql = effect.keys().any(|measure| measure.store.0 == Service::Sql);
+        transient
+            .retain(|store| uses_sql && effect.keys().chain(&varying).all(|measure| measure.store != *store));
+        Usual { effect, varying, transient, copies, writes, pair: None }
+    }
+
+    fn judges(&self, measure: &Measure) -> bool {
+        !self.varying.contains(measure) && !self.transient.contains(&measure.store)
+    }
+
+    /// True if an order is in each store that it belongs in.
+    pub fn has_stored(&self, copies: &Copies) -> bool {
+        !self.copies.is_empty() && self.copies.keys().all(|store| copies.contains_key(store))
     }
 
     /// True if each run adds or removes rows in this store.
@@ -169,7 +189,7 @@ impl Usual {
         let measures: BTreeSet<&Measure> = found.keys().chain(expected.keys()).collect();
         let difference = |measure: &Measure| {
             let [found, usual] = [found, expected].map(|effect| effect.get(measure).copied().unwrap_or(0));
-            (found != usual && !self.varying.contains(measure)).then(|| Difference {
+            (found != usual && self.judges(measure)).then(|| Difference {
                 measure: measure.clone(),
                 found,
                 usual,
@@ -179,9 +199,11 @@ impl Usual {
     }
 
     /// True if a command that has failed has left only a part of a usual run, and has taken nothing away.
-    pub fn is_harmless_part(&self, effect: &Effect, requests: &[Request]) -> bool {
+    pub fn is_harmless_part(&self, effect: &Effect, ran: &Ran) -> bool {
+        let requests = &ran.requests;
+        let is_stored = ran.orders.iter().all(|order| self.has_stored(&order.copies));
         let usual = |measure: &Measure| self.effect.get(measure).copied().unwrap_or(0);
-        let changed = || effect.iter().filter(|(measure, _)| !self.varying.contains(measure));
+        let changed = || effect.iter().filter(|(measure, _)| self.judges(measure));
 
         let is_within =
             changed().all(|(measure, found)| (usual(measure).min(0)..=usual(measure).max(0)).contains(found));
@@ -192,7 +214,8 @@ impl Usual {
             let Aspect::Sum(column) = &measure.aspect else { return false };
             let is_transferred =
                 usual(&Measure { aspect: Aspect::Moved(column.clone()), ..measure.clone() }) != 0;
-            is_transferred || *found < 0 && effect.get(&measure.rows()).is_none_or(|rows| *rows > 0)
+            is_transferred
+                || !is_stored && *found < 0 && effect.get(&measure.rows()).is_none_or(|rows| *rows > 0)
         });
         (is_within || is_beginning) && !takes
     }

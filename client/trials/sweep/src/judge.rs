@@ -102,8 +102,9 @@ pub(crate) fn miscounted(
 
     if let Some((_, found, usual)) = all().find(|(_, found, usual)| found > usual) {
         let place = place(|found, usual| found > usual);
+        let how = if found % usual == 0 { "stored" } else { "partly stored" };
         return Some(
-            Damage::Doubled.told(format!("the order is stored {}{place}", times(found.div_ceil(usual)))),
+            Damage::Doubled.told(format!("the order is {how} {}{place}", times(found.div_ceil(usual)))),
         );
     }
     let (_, found, _) = all().find(|(_, found, usual)| is_confirmed && found < usual)?;
@@ -138,6 +139,10 @@ impl Comparison<'_> {
         let uses_sql = usual.writes.iter().any(|(write, _)| write.service == Service::Sql);
         let is_measured =
             |write: &Request| usual.effect.keys().any(|it| writes_to(write, &it.store, self.naming));
+        let is_transient = |write: &Request| {
+            write.change != Change::Opaque
+                && usual.transient.iter().any(|store| writes_to(write, store, self.naming))
+        };
         let matters = |(write, found, usual): &(&Request, usize, usize)| {
             let piles_up = match write.change {
                 Change::Accumulates | Change::Opaque => !write.is_poll,
@@ -145,7 +150,7 @@ impl Comparison<'_> {
                 Change::Adds => !uses_sql,
                 Change::Sets | Change::Schema => write.publishes(),
             };
-            let is_repeated = found > usual && piles_up && !is_measured(write);
+            let is_repeated = found > usual && piles_up && !is_measured(write) && !is_transient(write);
             let is_missing = found < usual
                 && self.ran.successes() > 0
                 && (write.service == Service::Sql || write.publishes() || !uses_sql);
@@ -163,6 +168,37 @@ impl Comparison<'_> {
         usual.counted(&self.ran.requests).filter(matters).map(difference).collect()
     }
 
+    /// True if a command that has failed has left this effect, and a usual run could have stopped at that point.
+    /// A mail for an order that was rolled back is a part of the usual effect too, but never comes without that order.
+    fn is_harmless_rest(&self, effect: &Effect) -> bool {
+        let (usual, ran) = (self.usual, self.ran);
+        let writes = || {
+            usual.counted(&ran.requests).map(|(write, found, usual)| (write, found > usual * ran.successes()))
+        };
+        let shows_in = |write: &Request, effect: &Effect| {
+            effect.keys().any(|it| writes_to(write, &it.store, self.naming))
+        };
+        let is_skipped = |write: &Request| {
+            let matters = write.service == Service::Sql || shows_in(write, &usual.effect);
+            matters
+                && !writes().any(|(other, is_stored)| {
+                    is_stored
+                        && (other.key == write.key
+                            || other.targets == write.targets && write.change == Change::Sets)
+                })
+        };
+
+        let mut after_gap = writes().skip_while(|(write, _)| !is_skipped(write));
+        let is_new = |write: &Request| {
+            write.change != Change::Sets
+                || writes().take_while(|(it, _)| !is_skipped(it)).all(|(it, _)| it.targets != write.targets)
+        };
+        let has_gone_on = after_gap.any(|(write, is_stored)| {
+            is_stored && is_new(write) && shows_in(write, effect) && shows_in(write, &usual.effect)
+        });
+        !has_gone_on && usual.is_harmless_part(effect, ran)
+    }
+
     fn of_race(&self, (pair, usual_successes): &(Effect, usize)) -> Vec<Difference> {
         let (usual, ran) = (self.usual, self.ran);
         let mut differences = usual.compare(&ran.effect, pair);
@@ -177,7 +213,7 @@ impl Comparison<'_> {
             let done = if ran.successes() == 1 { &usual.effect } else { &Effect::new() };
             let rest =
                 usual.compare(&ran.effect, done).into_iter().map(|it| (it.measure, it.found - it.usual));
-            if usual.is_harmless_part(&rest.collect(), &ran.requests) {
+            if self.is_harmless_rest(&rest.collect()) {
                 differences.clear();
             }
         }
@@ -192,7 +228,7 @@ impl Comparison<'_> {
         }
 
         let differences = usual.compare(&ran.effect, &usual.effect);
-        let is_explained = ran.successes() == 0 && usual.is_harmless_part(&ran.effect, &ran.requests);
+        let is_explained = ran.successes() == 0 && self.is_harmless_rest(&ran.effect);
         if differences.is_empty() || is_explained { self.unmeasured() } else { differences }
     }
 

@@ -102,6 +102,7 @@ impl<'a> Cache<'a> {
             _ => return Ok(state),
         };
         let lives_ms = self.ask(database, &["PTTL", key]).await?.number().unwrap_or(-1);
+        state.expires = lives_ms >= 0;
         if (0..LASTING_MS).contains(&lives_ms) {
             return Ok(state);
         }

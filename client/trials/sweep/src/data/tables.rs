@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Up to this size, the quantities of a table that does not grow are read row by row.
 const CELL_ROWS_MAX: Amount = 10_000;
+/// Of a growing table with more quantities than this, only those are summed that a usual run changes.
+const WIDE: usize = 12;
 const NUMBERS: [&str; 4] = ["int", "decimal", "float", "double"];
 const TEXTS: [&str; 5] = ["char", "text", "blob", "binary", "json"];
 
@@ -23,6 +25,8 @@ pub(super) struct Table {
     /// The texts in which an order was found.
     naming_texts: BTreeSet<String>,
     grows: bool,
+    /// True if no quantity can be a time.
+    is_narrowed: bool,
 }
 
 fn quoted(name: &str) -> String {
@@ -84,14 +88,17 @@ impl Table {
         Ok(tables)
     }
 
-    pub fn narrow(&mut self, grows: bool) {
+    pub fn narrow(&mut self, usually_changes: impl Fn(Aspect) -> bool) {
         self.texts.retain(|text| self.naming_texts.contains(text));
-        self.grows = grows;
+        self.grows = usually_changes(Aspect::Rows);
+        self.is_narrowed = self.grows && self.quantities.len() > WIDE;
+        self.quantities.retain(|column| !self.is_narrowed || usually_changes(Aspect::Sum(column.clone())));
     }
 
     /// Its rows and sums. `None` if its definition is outdated.
     pub async fn totals(&self, sql: &mut Sql<'_>) -> Res<Option<State>> {
-        let sums = joined(&self.quantities, |it| format!(", SUM({it}), MAX({it})"), "");
+        let highest = |column: &str| if self.is_narrowed { "0".to_owned() } else { format!("MAX({column})") };
+        let sums = joined(&self.quantities, |it| format!(", SUM({it}), {}", highest(&it)), "");
         let rows = sql.rows_if_defined(&format!("SELECT COUNT(*){sums} FROM {}", self.path)).await?;
         let Some(row) = rows.and_then(|mut rows| rows.pop()) else { return Ok(None) };
         let row: Vec<Amount> = row.iter().map(|text| amount(text).unwrap_or(0)).collect();
