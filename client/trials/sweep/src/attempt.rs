@@ -59,7 +59,7 @@ impl Runner<'_> {
             let is_lasting = attempt >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
             if ran.successes() > 0
                 || is_lasting
-                || began.elapsed() >= limit
+                || began.elapsed() >= limit && (attempt >= QUICK_RETRIES || ran.has_hung())
                 || self.stage.workers.iter().any(|it| it.has_quit())
             {
                 return Ok(Some(ran));

@@ -117,11 +117,12 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// True if each repeat of this write adds to the operation's effect.
+    /// True if each repeat of this write adds to the operation's effect, and no count of orders would show that.
     fn is_lasting(&self, write: &Request) -> bool {
         let is_measured =
             self.baseline.usual.effect.keys().any(|it| writes_to(write, &it.store, &self.naming));
-        is_measured && matches!(write.change, Change::Adds | Change::Accumulates)
+        let is_counted = write.names_order && self.counts_orders();
+        is_measured && !is_counted && matches!(write.change, Change::Adds | Change::Accumulates)
     }
 
     /// The harm that has come after its run, and that the count of a case's orders does not show.

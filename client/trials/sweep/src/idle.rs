@@ -16,7 +16,7 @@ const LISTEN: Duration = Duration::from_millis(300);
 const LINGER: Duration = Duration::from_secs(1);
 /// With one, they are watched until nothing new has come for this time. Some workers poll every three seconds.
 const WINDOW: Duration = Duration::from_millis(3500);
-/// The first run waits so long for workers that have done nothing yet, and for processes that the command has left.
+/// The first runs wait so long for workers that have done nothing yet, and for processes that the command has left.
 const SILENT_MAX: Duration = Duration::from_secs(10);
 /// The application must come to rest within this time.
 const REST_MAX: Duration = Duration::from_secs(30);
@@ -123,7 +123,7 @@ impl Runner<'_> {
                 ran.requests.iter().any(|it| it.client == Client::Worker(number) && it.kind != Kind::Setup)
             };
             let expects_more =
-                is_first && (self.has_leftovers() || !(1..=self.stage.workers.len() as u8).all(has_worked));
+                self.has_leftovers() || is_first && !(1..=self.stage.workers.len() as u8).all(has_worked);
             let calm = now.saturating_sub(news.map_or(ran.settled, |it| it.at));
             if calm >= if expects_more { SILENT_MAX.min(self.options.wait_limit) } else { window }
                 || ran.requests.len() >= REQUESTS_MAX

@@ -63,6 +63,8 @@ struct Scene<'a> {
     baseline: &'a Baseline,
     /// Runs the command.
     shell: Shell,
+    /// It is just before the doors begin the run, so that no request of the command seems to come after its end.
+    began: Instant,
     is_over: Cell<bool>,
     /// The second order of a race. It is locked while that runs, or while a worker starts again.
     second: Mutex<Option<Placed>>,
@@ -227,7 +229,7 @@ impl Stage<'_> {
     }
 
     async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>) -> Res<Ran> {
-        let (mut ran, began) = (Ran::default(), Instant::now());
+        let (mut ran, began) = (Ran::default(), scene.began);
         ran.sockets = (!scene.baseline.is_known()).then(|| Sockets::now(self.ctx)).transpose()?;
         for order in scene.orders.iter().take(if fault.is_some() { 1 } else { usize::MAX }) {
             ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
@@ -257,7 +259,6 @@ impl Stage<'_> {
         let mut shell = self.shell.in_role(COMMAND);
         shell.limit +=
             if failure == Some(Failure::AnswerLate) { self.options.late_by } else { Duration::ZERO };
-        let scene = Scene { orders, baseline, shell, is_over: Cell::new(false), second: Mutex::new(None) };
 
         let copy = if failure == Some(Failure::FailoverRace) {
             Some(Cache::new(self.ctx).copy().await?)
@@ -269,6 +270,14 @@ impl Stage<'_> {
             is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
             orders: orders.to_vec(),
             finds_pipelines: !baseline.is_known(),
+        };
+        let scene = Scene {
+            orders,
+            baseline,
+            shell,
+            began: Instant::now(),
+            is_over: Cell::new(false),
+            second: Mutex::new(None),
         };
         self.proxy.begin(plan).await?;
 
