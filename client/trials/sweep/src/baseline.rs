@@ -132,7 +132,10 @@ fn are_alike(samples: &[Sample]) -> bool {
 }
 
 impl Runner<'_> {
-    async fn sample(&mut self, is_first: bool) -> Res<Sample> {
+    async fn sample(&mut self, last: Option<&Sample>) -> Res<Sample> {
+        let is_first = last.is_none();
+        // The doors do not show when a client that passes them by has finished.
+        let is_blind = last.is_some_and(|last| !last.ran.bypassed.is_empty());
         let orders = self.new_orders(1);
         self.prepare(&orders).await?;
         if let Some(broken) = self.broken(orders[0]).await? {
@@ -146,7 +149,7 @@ impl Runner<'_> {
         self.teach().await?;
 
         let (mut ran, before) = self.perform(&orders, None).await?;
-        if ran.successes() > 0 && (is_first || self.baseline.works_later) {
+        if ran.successes() > 0 && (is_first || is_blind || self.baseline.works_later) {
             self.watch_tail(&mut ran, is_first).await?;
         }
         if is_first {
@@ -182,7 +185,7 @@ impl Runner<'_> {
         let mut samples: Vec<Sample> = Vec::new();
         loop {
             step.now(&format!("run {}", samples.len() + 1));
-            let sample = self.sample(samples.is_empty()).await?;
+            let sample = self.sample(samples.last()).await?;
             if matches!(sample.ran.orders[0].exit, Exit::Failed(_)) && sample.ran.is_quiet && excuses > 0 {
                 excuses -= 1;
                 continue;
