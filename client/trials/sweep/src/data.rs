@@ -46,7 +46,11 @@ pub(crate) struct State {
 
 /// The last known state of each source.
 #[derive(Debug, Default, Clone)]
-pub(crate) struct Reading(BTreeMap<Source, Rc<State>>);
+pub(crate) struct Reading {
+    written: BTreeMap<Source, Rc<State>>,
+    /// The other tables. All readings between two surveys share them.
+    surveyed: Rc<BTreeMap<Source, Rc<State>>>,
+}
 
 /// `None` if the text is no number.
 fn amount(text: &str) -> Option<Amount> {
@@ -94,8 +98,8 @@ impl State {
 impl Reading {
     pub fn effect_since(&self, before: &Reading, naming: &Naming) -> Effect {
         let (mut effect, empty) = (Effect::new(), Rc::default());
-        for (source, now) in &self.0 {
-            let earlier = before.0.get(source).unwrap_or(&empty);
+        for (source, now) in &self.written {
+            let earlier = before.written.get(source).or(before.surveyed.get(source)).unwrap_or(&empty);
             for (aspect, step) in (earlier != now).then(|| now.changes_since(earlier)).into_iter().flatten() {
                 *effect.entry(Measure { store: source.store(naming), aspect }).or_default() += step;
             }
@@ -106,13 +110,17 @@ impl Reading {
 
     /// The stores of the keys that expire.
     pub fn expiring(&self, naming: &Naming) -> BTreeSet<Store> {
-        self.0.iter().filter(|(_, state)| state.expires).map(|(source, _)| source.store(naming)).collect()
+        self.written
+            .iter()
+            .filter(|(_, state)| state.expires)
+            .map(|(source, _)| source.store(naming))
+            .collect()
     }
 
     /// The copies of each order.
     pub fn copies(&self, naming: &Naming) -> BTreeMap<u64, Copies> {
         let mut all: BTreeMap<u64, Copies> = BTreeMap::new();
-        for (source, state) in self.0.iter().filter(|(_, state)| !state.orders.is_empty()) {
+        for (source, state) in self.written.iter().filter(|(_, state)| !state.orders.is_empty()) {
             let store = source.store(naming);
             for (order, count) in &state.orders {
                 *all.entry(*order).or_default().entry(store.clone()).or_default() += count;
@@ -178,7 +186,10 @@ impl<'a> Gauge<'a> {
             self.tables.iter().filter(|(name, _)| !self.watched.contains(&Source::table(name)))
         {
             let state = Rc::new(table.totals(&mut self.sql).await?.unwrap_or_default());
-            if self.now.0.insert(Source::table(name), state.clone()).is_some_and(|before| before != state) {
+            if Rc::make_mut(&mut self.now.surveyed)
+                .insert(Source::table(name), state.clone())
+                .is_some_and(|before| before != state)
+            {
                 changed.push(name.clone());
             }
         }
@@ -255,7 +266,7 @@ impl<'a> Gauge<'a> {
                     }
                 },
             };
-            self.now.0.insert(source, Rc::new(state));
+            self.now.written.insert(source, Rc::new(state));
         }
 
         self.spent += began.elapsed();
