@@ -21,6 +21,7 @@ mod keyed;
 mod literal;
 mod query;
 mod rows;
+mod scaled;
 mod scope;
 mod select;
 mod session;

@@ -26,7 +26,8 @@ pub use checks::{Checks, WARNINGS_MAX, Warning, out_of_range, truncated};
 pub use choices::CURRENT_INSERT_ID;
 pub use dates::clock::FRACTIONAL_SECONDS;
 pub use dates::{STORED_SECONDS, UTC_NOW};
-pub use encodings::from_hex;
+pub use encodings::{LENIENT_FROM_BASE64, from_hex};
+pub use numbers::DECIMAL_DIV;
 pub use operators::Arith;
 
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Form};

@@ -14,9 +14,6 @@ use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause as Clause, FunctionArguments,
 };
 
-/// Number of digits before the point that a sum of `DOUBLE(m,d)` values is said to have.
-const SUM_DIGITS: u8 = 22;
-
 /// The name that the function has in an error about windows.
 fn misplaced<T>(name: &str) -> Result<T, Error> {
     refuse(
@@ -96,7 +93,7 @@ impl Binder<'_, '_> {
             self.scope().aggregates.push((column, aggregate));
             column
         });
-        self.scaled(Expr::column(column, ty))
+        Ok(Expr::column(column, ty))
     }
 
     /// Binds an aggregate over columns of a query around this one. It belongs to that query, and is a constant here.
@@ -108,14 +105,6 @@ impl Binder<'_, '_> {
         self.frames.extend(frames);
         self.scopes.push(scope);
         Ok(self.import(bound?, outer))
-    }
-
-    /// Rounds a sum of `DOUBLE(m,d)` values to the digits that it shows.
-    fn scaled(&mut self, sum: Expr) -> Result<Expr, Error> {
-        let (ColumnType::Double, Form::Scaled { scale, .. }) = (sum.ty.kind, sum.ty.form) else {
-            return Ok(sum);
-        };
-        Ok(Expr { ty: sum.ty.clone(), ..self.call("ROUND", vec![sum, Expr::int(scale.into())])? })
     }
 
     /// Binds the arguments and clauses of an aggregate, and infers its type.
@@ -183,11 +172,8 @@ impl Binder<'_, '_> {
             args = args.into_iter().map(|arg| self.as_shown(arg)).collect();
         }
         let mut ty = self.folded_type(&fold, &args)?;
-        if let (Fold::Sum | Fold::Avg, Some(Form::Scaled { scale, .. })) =
-            (&fold, args.first().map(|arg| arg.ty.form))
-        {
-            let scale = if fold == Fold::Avg { avg_scale(scale) } else { scale };
-            ty.form = Form::Scaled { digits: scale + SUM_DIGITS, scale };
+        if matches!(fold, Fold::Sum | Fold::Avg) {
+            ty = self.scaled(ty, args.iter().map(|arg| &arg.ty), if fold == Fold::Avg { 4 } else { 0 });
         }
         Ok((Aggregate { fold, distinct, args, order }, ty))
     }

@@ -158,6 +158,9 @@ impl Binder<'_, '_> {
             Some(Ok(_)) if name == "TIME_TO_SEC" && self.first_rules => {
                 self.library_call(&function::FRACTIONAL_SECONDS, args)
             }
+            Some(Ok(_)) if name == "FROM_BASE64" && self.is_query() => {
+                self.library_call(&function::LENIENT_FROM_BASE64, args)
+            }
             Some(function) => self.library_call(function?, args),
             None => self.stored_call(&TableRef::new(None, name.to_ascii_lowercase()), args),
         }
@@ -181,6 +184,7 @@ impl Binder<'_, '_> {
         if function.takes == Takes::Comparable {
             self.align_instants(&mut args);
         }
+        let written: Vec<Type> = args.iter().map(|arg| arg.ty.clone()).collect();
         let is_json =
             matches!(function.takes, Takes::Comparable | Takes::Compared) && self.as_json(&mut args);
         match function.takes {
@@ -218,6 +222,18 @@ impl Binder<'_, '_> {
         let ty = match ty.form {
             Form::Json => ty.collated(Collation::default(), Strength::Column),
             _ => ty.collated(collation, strength),
+        };
+        let ty = match (function.name, &constants[..]) {
+            _ if !self.is_query() => ty,
+            // Texts among numbers are compared as numbers, and the result is one.
+            ("LEAST" | "GREATEST", _) if !ty.is_number() && args.iter().any(|arg| arg.ty.is_number()) => {
+                Type::of(ColumnType::Double)
+            }
+            ("LEAST" | "GREATEST" | "ABS" | "MOD", _) => self.scaled(ty, &written, 0),
+            ("CEIL" | "CEILING" | "FLOOR", [Some(Datum::Dec(n))]) if n.to_f64().abs() < 1e8 => {
+                Type::of(ColumnType::Int { bits: 32 })
+            }
+            _ => ty,
         };
         Ok(Expr::new(Op::Call(call), args, ty))
     }

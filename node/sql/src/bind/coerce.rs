@@ -203,7 +203,7 @@ impl Binder<'_, '_> {
     fn shown_within(&self, mut expr: Expr, chars_max: u32) -> Expr {
         let scale = if let Form::Scaled { scale, .. } = expr.ty.form { Some(scale) } else { None };
         let width = if expr.ty.form == Form::Year { 4 } else { expr.ty.zeros };
-        let (is_float, is_query) = (expr.ty.kind == ColumnType::Float, self.reach > Reach::Clock);
+        let (is_float, is_query) = (expr.ty.kind == ColumnType::Float, self.is_query());
         let is_cramped = expr.ty.kind == ColumnType::Double && chars_max < DOUBLE_CHARS_MAX;
         if is_query && is_float && (width == 0 || scale.is_some()) {
             self.convert(&mut expr, Target::Widened);
@@ -278,6 +278,7 @@ impl Binder<'_, '_> {
     pub(super) fn unite(&self, mut values: Vec<&mut Expr>, operation: &str) -> Result<Type, Error> {
         self.align_instants(&mut values);
         let ty = widest(values.iter().map(|value| &value.ty), operation)?;
+        let ty = self.scaled(ty, values.iter().map(|value| &value.ty), 0);
         values.iter_mut().for_each(|value| self.widen(value, &ty));
         let collation = self.env.vars.connection_collation();
         let texts = values.iter().any(|value| value.ty.is_text() && value.ty.strength < Strength::Number);

@@ -121,6 +121,7 @@ impl Binder<'_, '_> {
     pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
         let mut sides = vec![left, right];
         let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
+        self.round_to_scale(&mut sides)?;
         Ok(Expr::test(Op::Compare(how, collation), sides))
     }
 

@@ -8,7 +8,7 @@ use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::operators::{Arith, Bits, Comparison};
-use crate::function::types::{BIGINT, UBIGINT, of_arith, of_negate};
+use crate::function::types::{BIGINT, UBIGINT, digits, of_arith, of_negate};
 use crate::parse::chains;
 use crate::session::mode::SqlMode;
 use plait_store::{Collation, ColumnType, Error};
@@ -160,7 +160,7 @@ impl Binder<'_, '_> {
         Ok(match op {
             UnaryOperator::Not => Expr::test(Op::Not, vec![inner]),
             UnaryOperator::Minus => {
-                let ty = of(of_negate(inner.ty.kind));
+                let ty = self.scaled(of(of_negate(inner.ty.kind)), [&inner.ty], 0);
                 // The type of a negative number depends on its size.
                 match self.folded(Expr::new(Op::Negate, vec![inner], ty)) {
                     Expr { op: Op::Const(datum), .. } => Expr::constant(datum),
@@ -286,6 +286,10 @@ impl Binder<'_, '_> {
             other => return unsupported(format!("operator {other}")),
         };
         let how = if let Op::Arith(how) = op { Some(how) } else { None };
+        let is_inexact = |side: &Expr| digits(side.ty.kind).is_none();
+        if how == Some(Arith::Whole) && self.is_query() && (is_inexact(&left) || is_inexact(&right)) {
+            return self.library_call(&crate::function::DECIMAL_DIV, vec![left, right]);
+        }
         let mut kind = how.map_or(UBIGINT, |how| of_arith(how, left.ty.kind, right.ty.kind));
         if how == Some(Arith::Sub)
             && kind == UBIGINT
@@ -298,6 +302,7 @@ impl Binder<'_, '_> {
         }
         let divides = matches!(how, Some(Arith::Div | Arith::Whole | Arith::Rem));
         let ty = Type { nullable: divides || left.ty.nullable || right.ty.nullable, ..Type::of(kind) };
+        let ty = self.scaled(ty, [&left.ty, &right.ty], if how == Some(Arith::Div) { 4 } else { 0 });
         let made = Expr::new(op, vec![left, right], ty.clone());
         if kind != UBIGINT || divides || how.is_none() {
             return Ok(self.folded(made));

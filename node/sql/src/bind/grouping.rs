@@ -1,7 +1,8 @@
 //! Completes a grouped query: later clauses read the keys of a group, and ONLY_FULL_GROUP_BY refuses a column that can
 //! have several values in one.
 
-use crate::bind::tree::{Aggregate, Block, Grouping, Joins, Part, Source};
+use crate::bind::select::Used;
+use crate::bind::tree::{Aggregate, Block, Grouping, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, refuse};
 use crate::expr::{ColumnId, Expr, Op};
 use crate::function::operators::Comparison;
@@ -17,6 +18,7 @@ impl Binder<'_, '_> {
         keys: Vec<Expr>,
         aggregates: Vec<(ColumnId, Aggregate)>,
         rollup: bool,
+        used: Used,
     ) -> Result<(), Error> {
         let is_aggregate = |id| aggregates.iter().any(|(column, _)| *column == id);
         if keys.iter().any(|key| key.any(&mut |part| part.as_column().is_some_and(is_aggregate))) {
@@ -42,6 +44,16 @@ impl Binder<'_, '_> {
                 Some(Expr::column(*column, part.ty.clone()))
             });
         }
+
+        // Clauses that can't change the answer may name any column.
+        let is_cut = block.limit.is_some() || block.offset.is_some();
+        if keys.is_empty() || used == Used::Existence || used == Used::Rows && !is_cut {
+            block.order.clear();
+        }
+        if used == Used::Existence && !(block.distinct && block.offset.is_some()) {
+            block.items.fill(Expr::int(1));
+        }
+
         if self.env.vars.mode().has(SqlMode::ONLY_FULL_GROUP_BY) {
             self.refuse_strays(block, &keys)?;
         }
@@ -105,6 +117,11 @@ fn determine(
     for part in &joins.parts {
         match part {
             Part::Optional(inner) => drop(determine(inner, own, Some(inner), single)),
+            Part::Relation(relation @ Relation { source: Source::Derived { set, .. }, .. }) => {
+                if let Set::Block(block) = &**set {
+                    determine_derived(relation, block, single);
+                }
+            }
             Part::Relation(relation) => {
                 let Source::Table { table, .. } = &relation.source else { continue };
                 let def = &table.info.def;
@@ -122,4 +139,26 @@ fn determine(
         }
     }
     single.len() > before
+}
+
+/// Like [`determine`], for the columns of a derived table, which are the items of `block`.
+fn determine_derived(relation: &Relation, block: &Block, single: &mut BTreeSet<ColumnId>) {
+    let items = || relation.columns.clone().zip(&block.items);
+    let keys = block.grouping.iter().flat_map(|grouping| &grouping.keys);
+    if block.grouping.as_ref().is_some_and(|grouping| grouping.rollup.is_some()) {
+        return;
+    }
+
+    let mut inner: BTreeSet<ColumnId> =
+        items().filter(|(id, _)| single.contains(id)).filter_map(|(_, item)| item.as_column()).collect();
+    for (id, key) in keys.clone() {
+        inner.extend(key.as_column().filter(|_| inner.contains(id)));
+    }
+    while determine(&block.joins, &|_| true, None, &mut inner) {}
+
+    // The keys of a group identify its row.
+    let is_known = |expr: &Expr| stray(expr, &|id| !inner.contains(&id)).is_none();
+    let is_one_row =
+        block.grouping.is_some() && keys.clone().all(|(id, key)| inner.contains(id) || is_known(key));
+    single.extend(items().filter(|(_, item)| is_one_row || is_known(item)).map(|(id, _)| id));
 }

@@ -5,7 +5,7 @@
 
 use crate::bind::coerce::widest;
 use crate::bind::scope::{Names, Offer, Values, same_name};
-use crate::bind::select::Tail;
+use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
@@ -96,7 +96,7 @@ fn tail_of(query: &ast::Query) -> Result<Tail<'_>, Error> {
         Some(ast::LimitClause::OffsetCommaLimit { offset, limit }) => (Some(limit), Some(offset)),
         Some(other) => return unsupported(clipped(other)),
     };
-    Ok(Tail { order, limit, offset, locks: &query.locks })
+    Ok(Tail { order, limit, offset, locks: &query.locks, used: Used::All })
 }
 
 /// An operator of sets, and whether it has ALL.
@@ -146,7 +146,11 @@ fn other_width<T>() -> Result<T, Error> {
 
 impl Binder<'_, '_> {
     pub fn query(&mut self, query: &ast::Query) -> Result<Query, Error> {
-        let tail = tail_of(query)?;
+        self.query_for(query, Used::All)
+    }
+
+    pub(super) fn query_for(&mut self, query: &ast::Query, used: Used) -> Result<Query, Error> {
+        let tail = Tail { used, ..tail_of(query)? };
         self.needs.nowait |= query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::Nowait));
         for clause in &query.locks {
             let shares = clause.lock_type == ast::LockType::Share && self.needs.locking != Locking::ForUpdate;
@@ -192,7 +196,8 @@ impl Binder<'_, '_> {
         let rows = match body {
             SetExpr::Select(select) => return self.select(select, tail),
             SetExpr::Query(inner) => {
-                let mut query = self.query(inner)?;
+                let mut query =
+                    self.query_for(inner, if tail.limit.is_none() { tail.used } else { Used::All })?;
                 tail.lock(&mut query.block.joins)?;
                 if tail.order.is_empty() && tail.limit.is_none() && tail.offset.is_none() {
                     return Ok(query);
@@ -231,7 +236,7 @@ impl Binder<'_, '_> {
     }
 
     fn part(&mut self, body: &SetExpr) -> Result<Query, Error> {
-        self.nested(QUERY_LEVELS, |binder| binder.body(body, Tail::default()))
+        self.nested(QUERY_LEVELS, |binder| binder.body(body, Tail { used: Used::Rows, ..Tail::default() }))
     }
 
     /// Joins queries by the operators between them, and gives their items common types.
@@ -254,6 +259,7 @@ impl Binder<'_, '_> {
             let mut items: Vec<_> = parts.iter_mut().map(|part| &mut part.block.items[at]).collect();
             self.align_instants(&mut items);
             let ty = widest(items.iter().map(|item| &item.ty), "UNION")?;
+            let ty = self.scaled(ty, items.iter().map(|item| &item.ty), 0);
             items.into_iter().for_each(|item| self.widen(item, &ty));
             heads.push(ty.head(parts[0].heads[at].name.clone()));
             types.push(ty);

@@ -191,7 +191,9 @@ impl Binder<'_, '_> {
     /// The value of an offer's column.
     pub(super) fn offered(&self, offer: &Offer, column: usize) -> Expr {
         let mut expr = match &offer.values {
-            Values::Stored(info, first) => Expr::column(first + column, Type::of_head(&info.heads[column])),
+            Values::Stored(info, first) => self
+                .in_local_time(&info.def, *first, column)
+                .unwrap_or_else(|| Expr::column(first + column, Type::of_head(&info.heads[column]))),
             Values::Derived(_, exprs) => exprs[column].clone(),
         };
         expr.ty.nullable |= offer.nullable;

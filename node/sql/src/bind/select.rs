@@ -37,6 +37,18 @@ pub struct Tail<'t> {
     pub limit: Option<&'t Ast>,
     pub offset: Option<&'t Ast>,
     pub locks: &'t [ast::LockClause],
+    pub used: Used,
+}
+
+/// What the reader of a query uses of its result.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Used {
+    #[default]
+    All,
+    /// The rows, in any order, as of a subquery or a part of a UNION.
+    Rows,
+    /// Only whether there is a row.
+    Existence,
 }
 
 impl Tail<'_> {
@@ -140,7 +152,7 @@ impl Binder<'_, '_> {
         if keys.is_empty() && aggregates.is_empty() {
             Ok(())
         } else {
-            self.group(block, keys, aggregates, rollup)
+            self.group(block, keys, aggregates, rollup, tail.used)
         }
     }
 

@@ -6,6 +6,7 @@
 use crate::bind::expr::{bare, comparison, row_parts, wrong_width};
 use crate::bind::instant::instant;
 use crate::bind::query::Query;
+use crate::bind::select::Used;
 use crate::bind::tree::{Aggregate, Answer, Block, Fold, Frame, From, Grouping, Joins, Part, Subquery};
 use crate::bind::{Binder, Reach, unsupported};
 use crate::expr::equality::Equality;
@@ -85,7 +86,7 @@ impl Binder<'_, '_> {
         };
         let sought = sought.map(|tree| self.sought(tree)).transpose()?;
         let first = self.frame().width;
-        let mut query = self.query(query)?;
+        let mut query = self.query_for(query, if sought.is_some() { Used::Rows } else { Used::Existence })?;
         // A LIMIT above 0 does not change whether there is a row.
         let keeps_one = |limit: &mut Expr| matches!(limit.as_constant(), Some(plait_store::Datum::Int(1..)));
         if sought.is_none() && query.block.offset.is_none() {
@@ -125,7 +126,8 @@ impl Binder<'_, '_> {
         match tree {
             Ast::Subquery(query) => self.scalar(query, 0, 1),
             Ast::Exists { subquery, negated } => {
-                let (block, frame) = self.apart(|binder| Ok(binder.query(subquery)?.block))?;
+                let (block, frame) =
+                    self.apart(|binder| Ok(binder.query_for(subquery, Used::Existence)?.block))?;
                 let ty = Type { nullable: false, ..Type::truth() };
                 Ok(self
                     .subquery(Subquery { frame, block, answer: Answer::Exists }, Vec::new(), ty)
@@ -162,7 +164,7 @@ impl Binder<'_, '_> {
 
     /// The item `at` of a subquery that has `width` items, and one row at most.
     pub(super) fn scalar(&mut self, query: &ast::Query, at: usize, width: usize) -> Result<Expr, Error> {
-        let (block, frame) = self.apart(|binder| Ok(binder.query(query)?.block))?;
+        let (block, frame) = self.apart(|binder| Ok(binder.query_for(query, Used::Rows)?.block))?;
         if block.items.len() != width {
             return wrong_width(width);
         }
@@ -173,7 +175,7 @@ impl Binder<'_, '_> {
     /// `sought IN (query)`.
     fn contains(&mut self, sought: &Ast, query: &ast::Query) -> Result<Expr, Error> {
         let mut sought = self.sought(sought)?;
-        let (mut block, frame) = self.apart(|binder| Ok(binder.query(query)?.block))?;
+        let (mut block, frame) = self.apart(|binder| Ok(binder.query_for(query, Used::Rows)?.block))?;
         if sought.len() != block.items.len() {
             return wrong_width(sought.len());
         }
@@ -204,7 +206,7 @@ impl Binder<'_, '_> {
         }
         let (left, outer) = (self.expr(left)?, self.frames.len() - 1);
         let (block, frame) = self.apart(|binder| {
-            let query = binder.query(query)?;
+            let query = binder.query_for(query, Used::Rows)?;
             let (joins, mut items) = binder.opened(query, 0)?;
             let (Some(item), true) = (items.pop(), items.is_empty()) else { return wrong_width(1) };
             let left = binder.import(instant(left), outer);

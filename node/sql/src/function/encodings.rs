@@ -3,7 +3,7 @@
 use super::operators::word;
 use super::{ANY, Cx, Evaluated, Function, TEXT_BYTES_MAX, Takes, Yields, chars, or_null, row};
 use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use base64::engine::general_purpose::{GeneralPurpose, PAD, STANDARD};
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use plait_store::{ColumnType, Datum};
 use sha2::Digest;
@@ -14,7 +14,7 @@ pub static FUNCTIONS: &[Function] = &[
         Ok(Datum::Bytes(or_null!(from_hex(&or_null!(a[0].to_text()))).into()))
     }),
     row("TO_BASE64", 1, 1, ENCODED, to_base64).takes(Takes::Texts),
-    row("FROM_BASE64", 1, 1, DECODED, from_base64),
+    row("FROM_BASE64", 1, 1, DECODED, |a, _| from_base64(&a[0], &STANDARD)),
     row("CHAR", 1, ANY, Yields::By(|args| Ok(bytes(4 * args.len() as u32))), codes).takes(Takes::Numbers),
     row("CHAR_UCS2", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
     row("CHAR_UTF16", 1, ANY, CHARACTERS, |a, c| wide_codes(a, c, 2)).takes(Takes::Numbers),
@@ -113,10 +113,17 @@ fn to_base64<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     Ok(Datum::text(lines.join("\n")))
 }
 
-fn from_base64<'a>(args: &[Datum<'a>], _: &Cx) -> Evaluated<'a> {
-    let mut letters = or_null!(args[0].to_bytes()).into_owned();
+/// `FROM_BASE64` in a query. Like MySQL, it ignores the unused bits of the last letter.
+pub static LENIENT_FROM_BASE64: Function =
+    row("FROM_BASE64", 1, 1, DECODED, |a, _| from_base64(&a[0], &LENIENT));
+
+const LENIENT: GeneralPurpose =
+    GeneralPurpose::new(&base64::alphabet::STANDARD, PAD.with_decode_allow_trailing_bits(true));
+
+fn from_base64<'a>(text: &Datum, decoder: &GeneralPurpose) -> Evaluated<'a> {
+    let mut letters = or_null!(text.to_bytes()).into_owned();
     letters.retain(|byte| !byte.is_ascii_whitespace());
-    Ok(Datum::Bytes(or_null!(STANDARD.decode(letters).ok()).into()))
+    Ok(Datum::Bytes(or_null!(decoder.decode(letters).ok()).into()))
 }
 
 /// `CHAR(n, …)`: the bytes of each number, without leading zeros.

@@ -51,6 +51,16 @@ pub static FUNCTIONS: &[Function] = &[
     row("CONV", 3, 3, chars(65), |a, c| convert(&a[0], or_null!(c.int(&a[1])?), or_null!(c.int(&a[2])?))),
 ];
 
+/// `DIV` of floating-point numbers in a query. Like MySQL, it divides their decimal digits, so `0.3e0 DIV 0.1e0` is 3.
+pub static DECIMAL_DIV: Function = numeric("DIV", 2, 2, INT, |args, cx| {
+    let exact = |n: Number| {
+        let digits = || Decimal::of_double(n.to_f64(), SCALE_MAX).filter(|it| it.to_f64() == n.to_f64());
+        n.to_decimal().or_else(digits).map_or_else(|| n.into(), Datum::Dec)
+    };
+    let (a, b) = (or_null!(cx.number(&args[0])?), or_null!(cx.number(&args[1])?));
+    arith(Arith::Whole, &exact(a), &exact(b), cx)
+});
+
 const fn numeric(name: &'static str, min: usize, max: usize, yields: Yields, evaluate: Evaluate) -> Function {
     row(name, min, max, yields, evaluate).takes(Takes::Numbers)
 }
