@@ -161,6 +161,9 @@ pub enum CacheRole {
     Primary,
 }
 
+/// The value of `files_not_mounted_because` for a node that had mounted its files.
+pub const MOUNT_LOST: &str = "its mount was removed, or made read-only";
+
 /// A node's budget for its memory, and the parts of what it uses, in bytes.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -170,6 +173,10 @@ pub struct Memory {
     pub used: u64,
     /// True while the node frees memory, and refuses all but modest requests.
     pub short: bool,
+    /// True while the measured memory is so full that the node refuses whatever adds data.
+    pub exhausted: bool,
+    /// The connection whose transaction keeps many old versions.
+    pub oldest_reader: Option<u64>,
     pub rows: u64,
     pub old_versions: u64,
     /// Transactions, the work of statements, temporary tables and variables.

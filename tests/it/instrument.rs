@@ -1,10 +1,12 @@
 //! Checks Plait's readings as the simulator checks the nodes.
 //!
 //! Each seed is a sequence of one bad state and some faults. After each step `plait status` is compared with what an
-//! independent client gets. At the end, the commands that it advises must mend the cluster.
+//! independent client gets. At the end, the commands that it advises must mend the cluster, and lose no acknowledged write
+//! without a warning. The bad states are listed here, or drawn from the servers' settings.
 //! `PLAIT_ROUNDS` sets the number of sequences, and `PLAIT_FIRST_SEED` the first one.
 
 mod client;
+mod settings;
 
 use client::{Got, SERVICES};
 use plait_base::Draws;
@@ -12,6 +14,7 @@ use plait_tests::cluster::Cluster;
 use plait_tests::raw::Raw;
 use plait_tests::{need, wait};
 use serde_json::Value;
+use settings::Change;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -21,7 +24,9 @@ const ADVICE_MAX: usize = 8;
 /// The most health checks that are taken of one state, while the client's results change.
 const ATTEMPTS_MAX: usize = 3;
 
-const SETUP: &str = "plait sql -e \"CREATE TABLE visits (id BIGINT AUTO_INCREMENT PRIMARY KEY, note TEXT);
+const SETUP: &str = "plait sql -e \"CREATE DATABASE app; USE app; CREATE USER visitor IDENTIFIED BY 'plait';
+    GRANT ALL ON app.* TO visitor; GRANT ALL ON shop.* TO visitor;
+    CREATE TABLE visits (id BIGINT AUTO_INCREMENT PRIMARY KEY, note TEXT);
     CREATE TABLE digits (d INT PRIMARY KEY); INSERT INTO digits VALUES (0),(1),(2),(3),(4),(5),(6),(7),(8),(9);
     CREATE TABLE log (a INT); INSERT INTO visits (note) SELECT REPEAT('x', 3000) FROM digits a, digits b, digits c\"";
 const FULL_CACHE: &str =
@@ -63,13 +68,15 @@ const REAL: Kind = Kind {
     states: &[
         FULL_CACHE,
         // The others scan the table for each row, so flow control follows.
-        "plait sql $A -e 'TRUNCATE log; INSERT INTO log SELECT seq FROM seq_1_to_7000; DELETE FROM log ORDER BY a DESC'",
+        "plait sql $A -e 'USE app; TRUNCATE log; INSERT INTO log SELECT seq FROM seq_1_to_7000; DELETE FROM log ORDER BY a DESC'",
         "plait cut $A-$B,$C && until plait status | grep -q non-Primary; do :; done &&
          plait sql $A -e \"SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'\" &&
          until plait status | grep -q split; do :; done",
         "plait cache CONFIG SET min-replicas-to-write 3",
         "plait sql $A -e 'SET GLOBAL wsrep_desync = ON'",
-        "plait cache EVAL 'while true do end' 0 >/dev/null 2>&1 & until plait status | grep -q script; do :; done",
+        // Sentinel would end a script that has written nothing, perhaps before anybody has seen it.
+        "plait cache EVAL \"redis.call('SET', 'a', 1) while true do end\" 0 >/dev/null 2>&1 &
+         until plait status --json | grep -q 'long script'; do :; done",
         "true",
     ],
     faults: &[
@@ -83,6 +90,22 @@ const REAL: Kind = Kind {
         "kill $A/sentinel",
     ],
 };
+
+/// What an administrator can do to both kinds of services.
+const ACTS: [&str; 6] = [
+    "plait sql -e 'DROP DATABASE shop'",
+    "plait cache ACL SETUSER default -@write",
+    "plait cache ACL SETUSER default off",
+    "plait cache ACL SETUSER default resetkeys",
+    "plait cache CLIENT PAUSE 3600000 WRITE",
+    "eval \"$(plait env)\"; for n in n1 n2 n3; do umount -l $PLAIT_FILES/$n || fusermount3 -uz $PLAIT_FILES/$n || true; done",
+];
+const REAL_ACTS: [&str; 4] = [
+    "plait sql -e \"SET GLOBAL init_connect = 'SELECT * FROM missing'\"",
+    "plait sql -e 'SET GLOBAL max_statement_time = 0.000001'",
+    "plait cache $A REPLICAOF NO ONE",
+    "plait kill n1/redis n2/sentinel n3/sentinel",
+];
 
 #[derive(Debug, Default)]
 struct Count {
@@ -202,14 +225,33 @@ fn mend(cluster: &Cluster, story: &mut String) {
         let advice =
             status["next"][0].as_str().unwrap_or_else(|| panic!("{story}\nthere is no advice: {status}"));
         let command = &advice[advice.find("plait ").expect("advice ends with a command")..];
-        *story += &format!("\n# {}\n{command}", status["sentence"]);
+        *story += &format!("\n# {}\n{advice}", status["sentence"]);
         let ran = cluster.shell(command);
         assert_eq!(ran.code, Some(0), "{story}\nthe advice has failed: {ran}");
     }
     panic!("{story}\nthe advice does not mend the cluster");
 }
 
-fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
+/// Writes a row and a key that all copies have.
+fn leave_marks(cluster: &Cluster, seed: u64) {
+    let row = format!("plait sql -e \"INSERT INTO app.visits (note) VALUES ('mark {seed}')\"");
+    cluster
+        .shell(&format!("{row} && plait cache SET mark 'mark {seed}' && plait wait --for equal --timeout 5m"))
+        .ok();
+}
+
+fn assert_marks_stay(cluster: &Cluster, seed: u64, story: &str) {
+    let has_mark = |command: &str| cluster.shell(command).ok().out.contains(&format!("mark {seed}"));
+    assert!(
+        has_mark("plait sql -e \"SELECT note FROM app.visits WHERE note LIKE 'mark%'\""),
+        "{story}\na row is lost"
+    );
+
+    let is_warned = story.lines().any(|line| line.contains("lose") && line.contains("keys"));
+    assert!(has_mark("plait cache GET mark") || is_warned, "{story}\na key is lost without a warning");
+}
+
+fn sequence(cluster: &Cluster, kind: &Kind, change: &Change, seed: u64, count: &mut Count) {
     let mut draws = Draws::new(seed, "instrument", 0);
     let aim = |command: &str, draws: &mut Draws| {
         let (first, step) = (draws.below(3), draws.between(1, 2));
@@ -217,7 +259,8 @@ fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
         command.replace("$A", &name(0)).replace("$B", &name(1)).replace("$C", &name(2))
     };
 
-    let state = aim(kind.states[seed as usize % kind.states.len()], &mut draws);
+    leave_marks(cluster, seed);
+    let state = aim(&change.make, &mut draws);
     let mut story = format!("seed {seed}:\n{state}");
     let _holder =
         (state == READ_LOCK).then(|| Raw::open(cluster, draws.between(1, 3) as u8)).map(|mut raw| {
@@ -243,16 +286,25 @@ fn sequence(cluster: &Cluster, kind: &Kind, seed: u64, count: &mut Count) {
     mend(cluster, &mut story);
     let equal = cluster.plait(&["wait", "--for", "equal", "--timeout", "5m"]);
     assert_eq!(equal.code, Some(0), "{story}\n{equal}");
+    cluster.shell(&change.undo).ok();
+    assert_marks_stay(cluster, seed, &story);
     println!("{story}\n");
 }
 
-/// Runs one sequence for each state, unless `PLAIT_ROUNDS` is set.
-fn check(cluster: &Cluster, kind: &Kind) {
+/// The advice alone must undo these.
+fn listed(states: &[&str]) -> Vec<Change> {
+    states.iter().map(|make| Change { make: make.to_string(), undo: "true".to_owned() }).collect()
+}
+
+/// Runs one sequence for each state and for each of `more`, unless `PLAIT_ROUNDS` is set.
+fn check(cluster: &Cluster, kind: &Kind, more: impl IntoIterator<Item = Vec<Change>>) {
+    let states: Vec<Change> = listed(kind.states).into_iter().chain(more.into_iter().flatten()).collect();
+    client::MOUNTED.store(cluster.dir().join("files/n1/var").is_dir(), Ordering::Relaxed);
     let first = std::env::var("PLAIT_FIRST_SEED").map_or(0, |seed| seed.parse().expect("a number"));
     let mut count = Count::default();
     cluster.shell(SETUP).ok();
-    for seed in first..first + need::rounds(kind.states.len() as u64) {
-        sequence(cluster, kind, seed, &mut count);
+    for seed in first..first + need::rounds(states.len() as u64) {
+        sequence(cluster, kind, &states[seed as usize % states.len()], seed, &mut count);
         wait::until("the cache has no bound again", Duration::from_secs(120), || {
             let ran = cluster.shell("plait cache CONFIG SET maxmemory 1gb");
             if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
@@ -267,23 +319,38 @@ fn check(cluster: &Cluster, kind: &Kind) {
 #[test]
 #[ignore = "nightly"]
 fn the_readings_of_plaits_services_are_what_a_client_sees() {
-    check(&Cluster::up("instrument"), &OWN);
+    let cluster = Cluster::up("instrument");
+    check(&cluster, &OWN, [listed(&ACTS), settings::of_cache(&cluster)]);
 }
 
 #[test]
 #[ignore = "nightly"]
 fn the_readings_of_the_real_services_are_what_a_client_sees() {
     if let Some(cluster) = crate::real::start("instrument-real", &[]) {
-        check(&cluster, &REAL);
+        check(&cluster, &REAL, []);
     }
 }
 
-/// The short forms of the two tests above have each bad state, without further faults.
+#[test]
+#[ignore = "nightly"]
+fn each_setting_of_the_real_services_is_what_a_client_sees() {
+    if let Some(cluster) = crate::real::start("instrument-settings", &[]) {
+        let all = [
+            settings::of_galera(&cluster),
+            settings::of_cache(&cluster),
+            listed(&ACTS[..5]),
+            listed(&REAL_ACTS),
+        ];
+        check(&cluster, &Kind { states: &[], faults: &[] }, all);
+    }
+}
+
+/// The short forms have each bad state, without further faults.
 #[test]
 fn each_bad_state_is_what_a_client_sees() {
-    check(&Cluster::up("states"), &Kind { faults: &[], ..OWN });
+    check(&Cluster::up("states"), &Kind { faults: &[], ..OWN }, []);
 }
 
 pub fn each_real_state_is_what_a_client_sees(cluster: &Cluster) {
-    check(cluster, &Kind { faults: &[], ..REAL });
+    check(cluster, &Kind { faults: &[], ..REAL }, []);
 }

@@ -1,6 +1,7 @@
 //! No client can take a node beyond its memory: the request is refused, and its error says why.
 
 mod greedy;
+mod growth;
 mod requests;
 
 use plait_tests::cluster::{Cluster, Ran};

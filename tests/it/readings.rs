@@ -223,3 +223,65 @@ fn rows_that_a_table_got_as_myisam_stay_a_risk() {
         list(&report["risks"]).iter().filter(|it| it["rule"] == "engine").map(|it| &it["table"]).collect();
     assert_eq!(engines, ["shop.c"], "{report}");
 }
+
+/// Checks that all readings name the cause of what `act` does, and that the advice mends it.
+pub fn is_named_and_mended(cluster: &Cluster, act: &str, level: &str, cause: &str) {
+    cluster.shell(act).ok();
+    let status = cluster.status();
+    assert!(status["level"] == level && status["sentence"].to_string().contains(cause), "{act}: {status}");
+    assert!(doctors_complaint(cluster).contains(cause), "{act}");
+    assert!(cluster.plait(&["explain", "--json"]).ok().json()["now"].to_string().contains(cause), "{act}");
+
+    follow(cluster, &status["next"][0]);
+    cluster.plait(&["wait", "--timeout", "5m"]).ok();
+    assert_eq!(cluster.status()["level"], "good", "{act}");
+}
+
+#[test]
+fn a_missing_database_a_changed_login_and_lost_mounts_are_named_and_mended() {
+    let cluster = Cluster::up("reading-acts");
+    cluster.shell("plait cache SET cart 1").ok();
+    is_named_and_mended(
+        &cluster,
+        "plait sql -e 'DROP DATABASE shop' && plait down && plait up",
+        "down",
+        "'shop' does not exist",
+    );
+    is_named_and_mended(&cluster, "plait cache CONFIG SET requirepass new", "down", "NOAUTH");
+    is_named_and_mended(&cluster, "plait cache ACL SETUSER default -@write", "down", "NOPERM");
+    assert!(cluster.shell("plait cache GET cart").ok().out.contains('1'));
+
+    let files = cluster.dir().join("files");
+    if plait_tests::need::met("fuse", files.join("n1/var").is_dir(), "can't be used here") {
+        let unmount = |nodes: &str| {
+            format!("for n in {nodes}; do umount -l {0}/$n || fusermount3 -uz {0}/$n; done", files.display())
+        };
+        let open = std::fs::File::create(files.join("n2/var/open")).expect("a file");
+        is_named_and_mended(&cluster, &unmount("n2"), "impaired", "mount was removed");
+        drop(open);
+        is_named_and_mended(&cluster, &unmount("n1 n2 n3"), "down", "mount was removed");
+        assert!(files.join("n3/var/open").exists());
+    }
+}
+
+#[test]
+fn doctor_passes_one_node_and_a_setting_that_is_there_twice_is_named() {
+    let cluster = Cluster::new("reading-single");
+    cluster.shell("plait up --nodes 1 && plait doctor").ok();
+
+    let file = cluster.dir().join("cluster.toml");
+    let clean = std::fs::read_to_string(&file).expect("a file");
+    for (more, named) in [
+        ("sql.collation = \"utf8mb4_bin\"", "`sql.collation` in the lines"),
+        ("[cache]\nmemory_bytes_max = \"2GiB\"", "`cache.memory_bytes_max` in the lines"),
+        ("read =\u{a0}\"index\"", "U+00A0"),
+    ] {
+        std::fs::write(&file, format!("{clean}{more}\n")).expect("a file");
+        assert!(cluster.plait(&["config", "check"]).refused(2).err.contains(named), "{more}");
+        let up = cluster.plait(&["up"]);
+        assert!(up.err.contains(named) && (up.code == Some(0)) == named.contains("lines"), "{up}");
+    }
+
+    std::fs::write(&file, clean).expect("a file");
+    assert!(cluster.plait(&["sql", "-e", "CREATE\u{a0}TABLE t (a INT)"]).refused(1).err.contains("U+00A0"));
+}

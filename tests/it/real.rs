@@ -143,10 +143,21 @@ fn gluster_keeps_the_files_through_a_kill_a_cut_and_a_lost_disk() {
     plait(&cluster, &["up"]).ok();
     rejoins("n1", &["killed", "cut"]);
 
-    let (table, units) = (Table::read(), cluster.status()["units"].as_array().cloned().expect("a list"));
-    let keepers = units.iter().filter(|unit| unit["role"] == "gluster");
-    let keepers = keepers.filter_map(|unit| Known::now(unit["pid"].as_u64()? as u32));
-    let servers: Vec<Known> = keepers.flat_map(|keeper| table.tree(&keeper, &cluster.dir())).collect();
+    let processes = || {
+        let (table, units) = (Table::read(), cluster.status()["units"].as_array().cloned().expect("a list"));
+        let keepers = units.iter().filter(|unit| unit["role"] == "gluster");
+        let keepers = keepers.filter_map(|unit| Known::now(unit["pid"].as_u64()? as u32));
+        keepers.flat_map(|keeper| table.tree(&keeper, &cluster.dir())).collect::<Vec<Known>>()
+    };
+    let is_brick = |it: &Known| {
+        std::fs::read(format!("/proc/{}/comm", it.pid)).is_ok_and(|name| name == b"glusterfsd\n")
+    };
+    let brick = processes().into_iter().find(is_brick).expect("a brick");
+    Process::of(brick.pid).expect("it runs").signal(libc::SIGKILL);
+    let noticed = "until plait status --json | grep -q 'has ended'; do :; done";
+    crate::readings::is_named_and_mended(&cluster, noticed, "impaired", "The brick of");
+
+    let servers = processes();
     assert!(servers.len() >= 18, "{servers:?}");
     cluster.note();
     cluster.supervisor().signal(libc::SIGKILL);

@@ -63,8 +63,13 @@ impl Raw {
 
     /// Opens a connection and logs in. `None` if nobody serves at this port now.
     pub fn try_open(port: u16) -> Option<Raw> {
+        Raw::try_open_as("plait", port)
+    }
+
+    /// The same for another user with the same password.
+    pub fn try_open_as(user: &str, port: u16) -> Option<Raw> {
         let (mut raw, salt) = Raw::try_greeted(port)?;
-        raw.send(1, &response(&salt)).ok()?;
+        raw.send(1, &response_of(user, &salt)).ok()?;
         (raw.told() == Told::Ok).then_some(raw)
     }
 
@@ -198,13 +203,17 @@ pub fn cells(mut row: &[u8]) -> Vec<Option<String>> {
 
 /// Answers a greeting, as user `plait` with password `plait` and database `shop`.
 pub fn response(salt: &[u8]) -> Vec<u8> {
+    response_of("plait", salt)
+}
+
+fn response_of(user: &str, salt: &[u8]) -> Vec<u8> {
     // LONG_PASSWORD, CONNECT_WITH_DB, PROTOCOL_41, SECURE_CONNECTION, MULTI_STATEMENTS, PLUGIN_AUTH.
     let capabilities: u32 = 0x1 | 0x8 | 0x200 | 0x8000 | 0x1_0000 | 0x8_0000;
     let mut body = capabilities.to_le_bytes().to_vec();
     body.extend_from_slice(&(1_u32 << 30).to_le_bytes());
     body.push(45);
     body.extend_from_slice(&[0; 23]);
-    body.extend_from_slice(b"plait\0");
+    body.extend(user.bytes().chain([0]));
     let once = Sha1::digest(b"plait");
     let salted = Sha1::new().chain_update(salt).chain_update(Sha1::digest(once)).finalize();
     body.push(20);

@@ -197,6 +197,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         &[
             "plait-base",
             "plait-store",
+            "plait-cache",
+            "plait-files",
             "plait-sql",
             "plait-dump",
             "plait-replica",

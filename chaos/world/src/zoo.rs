@@ -185,7 +185,7 @@ impl Bug {
                 S::RemovalNotExported => &["checkpoint"],
                 S::GrowthNotCertified => &["memory"],
                 // The node gives another verdict than the others, or its count falls below zero.
-                S::ImportForgetsIndexes => &["chain", "panic", "memory"],
+                S::ImportForgetsIndexes | S::ImportForgetsDefaults => &["chain", "panic", "memory"],
                 S::EditNotCertified | S::RenameHalfDone => &["objects"],
                 S::AgreedByTwo => &["refused"],
                 S::NewRowPassedOver => &["missed", "gaps"],
@@ -249,7 +249,11 @@ impl Bug {
             ) => "gaps",
             Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
-            Bug::Store(store::Bug::GrowthNotCertified | store::Bug::ImportForgetsIndexes) => "memory",
+            Bug::Store(
+                store::Bug::GrowthNotCertified
+                | store::Bug::ImportForgetsIndexes
+                | store::Bug::ImportForgetsDefaults,
+            ) => "memory",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",
             Bug::Store(store::Bug::EditNotCertified | store::Bug::RenameHalfDone) => "objects",
             _ => asked,

@@ -123,7 +123,7 @@ pub enum Verb {
     Sql(SqlArgs),
     /// Run a command of the cache: plait cache GET a, or on one node's copy: plait cache n2 GET a
     Cache {
-        /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional
+        /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional; or --reset-login
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
@@ -610,7 +610,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Wipe { nodes, i_accept_data_loss } => {
             verb::node::wipe(ctx, &nodes.0, i_accept_data_loss).await?
         }
-        Verb::Explain { since, faults } => verb::explain::run(ctx, since, faults)?,
+        Verb::Explain { since, faults } => verb::explain::run_with_health(ctx, since, faults).await?,
         Verb::Probe(verb) => verb::probe::run(ctx, &verb).await?,
         Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,

@@ -5,8 +5,8 @@
 //! Invariant: a measurement only refuses or delays requests of this node. It never decides a verdict.
 //! Source: Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Memory of the program itself: the stacks of the threads and of Lua, the mount's buffer, and the allocator's own needs.
 const PROGRAM_BYTES: u64 = 64 << 20;
@@ -29,6 +29,8 @@ const CHOSEN_CACHE_PERCENT: u64 = 50;
 const LINE_PERCENT: u64 = 70;
 /// This far above the line, a node also gives up backups, transfers and small clients that do not read.
 const CRITICAL_PERCENT: u64 = 15;
+/// The data may not grow once the memory that stays has reached the line, or this share with the gaps between its blocks.
+const EXHAUSTED_PERCENT: u64 = 90;
 /// Gaps between the allocator's blocks are of use only to small blocks. Beyond this share, they count as used.
 const GAPS_PERCENT: u64 = 5;
 /// A request is modest, and is never refused, if it holds at most one such part of the budget.
@@ -65,6 +67,10 @@ struct Account {
     lowest: AtomicU64,
     line: AtomicU64,
     is_freeing: AtomicBool,
+    /// The memory of old versions, sessions and the log, which is freed sooner or later.
+    transient: AtomicU64,
+    /// A sentence that names who holds much of that; empty if nobody does.
+    holder: Mutex<String>,
 }
 
 impl PartialEq for Budget {
@@ -100,6 +106,8 @@ impl Budget {
             lowest,
             line,
             is_freeing: false.into(),
+            transient: 0.into(),
+            holder: Mutex::default(),
         })))
     }
 
@@ -122,7 +130,27 @@ impl Budget {
         let excess = data_bytes.saturating_sub(percent(own, DATA_PERCENT));
 
         account.lowest.store(lowest.map_or(own, usable).min(own), Relaxed);
-        account.line.store(percent(own, LINE_PERCENT) + excess + excess / 2, Relaxed);
+        let line = percent(own, LINE_PERCENT) + excess + excess / 2;
+        // As long as the data fits the budget, requests must fit too.
+        let highest = percent(own, LINE_PERCENT + CRITICAL_PERCENT);
+        account.line.store(if data_bytes < highest { line.min(highest) } else { line }, Relaxed);
+    }
+
+    /// Notes how much of the memory in use is not data, and the sentence that names who holds much of that.
+    pub fn set_transient(&self, bytes: u64, holder: Option<String>) {
+        let Some(account) = &self.0 else { return };
+        account.transient.store(bytes, Relaxed);
+        *account.holder.lock().unwrap_or_else(PoisonError::into_inner) = holder.unwrap_or_default();
+    }
+
+    /// Returns whether the measured memory is so full that the data must not grow, whatever its estimate says.
+    pub fn is_exhausted(&self) -> bool {
+        let Some(account) = &self.0 else { return false };
+        let Reading { allocated, footprint } = (account.gauge)();
+        let (usable, transient) = (usable(account.bytes), account.transient.load(Relaxed));
+
+        allocated > MOUNT_BYTES + transient + percent(usable, LINE_PERCENT)
+            || footprint > PROGRAM_BYTES + transient + percent(usable, EXHAUSTED_PERCENT)
     }
 
     /// Notes whether a checkpoint or a garbage collection is under way, whose end frees memory.
@@ -215,8 +243,11 @@ impl Budget {
     /// The text of a refusal. `what` is its subject, and `remedy` says how to need less.
     pub fn refusal(&self, what: &str, remedy: &str) -> String {
         let mebibytes = self.bytes().unwrap_or(0) >> 20;
+        let holder =
+            self.0.as_ref().map(|it| it.holder.lock().unwrap_or_else(PoisonError::into_inner).clone());
+        let holder = holder.filter(|it| !it.is_empty()).map_or_else(String::new, |it| it + " ");
         format!(
-            "{what} needs more memory than this node can spare of its {mebibytes} MiB. {remedy}, or raise \
+            "{what} needs more memory than this node can spare of its {mebibytes} MiB. {holder}{remedy}, or raise \
              host.memory_bytes_max"
         )
     }
@@ -277,6 +308,16 @@ mod tests {
         USED.set(230 << 20);
         assert_eq!(budget.pressure(), Pressure::Critical);
         assert!(budget.admits(100 << 10) && !budget.admits(200 << 10));
+    }
+
+    #[test]
+    fn only_memory_that_stays_exhausts_the_budget() {
+        let budget = budget(300, 0);
+        USED.set(200 << 20);
+        assert!(budget.is_exhausted());
+
+        budget.set_transient(80 << 20, None);
+        assert!(!budget.is_exhausted());
     }
 
     #[test]

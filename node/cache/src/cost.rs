@@ -21,6 +21,10 @@ pub const TABLE_BYTES: usize = 160;
 pub const SORTED_BYTES: usize = 320;
 pub const STREAM_BYTES: usize = 1024;
 
+/// The compiled or parsed form of a setting: a fixed part, and so many times its text.
+const PARSED_BYTES: usize = 768;
+const PARSED_COPIES: usize = 4;
+
 /// The allocator's block for this number of bytes. It has four sizes for each power of two, up to whole pages.
 fn block(bytes: usize) -> usize {
     match bytes {
@@ -57,4 +61,17 @@ pub fn member(member: &[u8]) -> usize {
 /// A member of a sorted set. Its block begins with two counts of references.
 pub fn scored(member: &[u8]) -> usize {
     96 + block(16 + member.len())
+}
+
+/// A script, a library of functions, a user or a parameter. Libraries stay compiled, and users parsed.
+pub fn setting(name: &[u8], value: &[u8]) -> usize {
+    let is_parsed =
+        [crate::server::functions::PREFIX, crate::users::PREFIX].iter().any(|it| name.starts_with(it));
+    let parsed = if is_parsed { PARSED_COPIES * value.len() } else { 0 };
+    KEY_BYTES + PARSED_BYTES + name.len() + value.len() + parsed
+}
+
+/// Returns whether a collection has lost so many elements that it must shrink, to stay near its cost.
+pub fn is_sparse(len: usize, capacity: usize) -> bool {
+    capacity > 3 * len + 8
 }

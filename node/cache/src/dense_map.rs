@@ -5,6 +5,7 @@
 //! Invariant: the current table has only correct positions. The old table is never updated; its wrong positions are
 //! harmless, because a lookup compares the key.
 
+use crate::cost::is_sparse;
 use crate::value::{Hashing, Key};
 use hashbrown::HashTable;
 use std::hash::BuildHasher;
@@ -100,6 +101,9 @@ impl<V> DenseMap<V> {
         self.unlink(self.len);
         self.blocks.truncate(self.len / BLOCK + 1);
         let mut removed = self.blocks[self.len / BLOCK].pop().expect("the last block has the last entry");
+        if self.len < BLOCK && is_sparse(self.len, self.blocks[0].capacity()) {
+            self.blocks[0].shrink_to_fit();
+        }
         if at < self.len {
             self.unlink(at);
             std::mem::swap(&mut removed, &mut self.blocks[at / BLOCK][at % BLOCK]);
@@ -129,10 +133,10 @@ impl<V> DenseMap<V> {
         }
     }
 
-    /// Replaces a full table, or continues to fill the new one.
+    /// Replaces a full or nearly empty table, or continues to fill the new one.
     fn grow(&mut self) {
         if self.uncopied == 0 {
-            if self.table.len() < self.table.capacity() {
+            if (self.table.len() + 1..16 * self.len + BLOCK).contains(&self.table.capacity()) {
                 return;
             }
             self.old = std::mem::replace(&mut self.table, HashTable::with_capacity(2 * self.len));

@@ -279,6 +279,7 @@ impl Db {
         let of_string = |value: &Value| if let Value::Bytes(bytes) = value { cost::string(bytes) } else { 0 };
         let (added, before) = (change.weight(), of_string(&entry.value));
         let inverse = change.apply(&mut entry.value);
+        entry.value.free_spare_room();
         let (came, went) = (added + of_string(&entry.value), before + inverse.weight());
         // `entry.size` already includes `went`, so this cannot underflow.
         entry.size = entry.size + came - went;
@@ -499,7 +500,7 @@ impl Keyspace {
     pub(crate) fn set(&mut self, name: Blob, value: Option<Blob>) -> Undo {
         self.exports.before_other_change();
         self.settings_version += 1;
-        let size = |value: &Blob| cost::KEY_BYTES + name.len() + value.len();
+        let size = |value: &Blob| cost::setting(&name, value);
         self.settings_bytes += value.as_ref().map_or(0, size);
         self.settings_bytes -= self.settings.get(&name).map_or(0, size);
         let old = match value {

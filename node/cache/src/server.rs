@@ -121,6 +121,8 @@ pub struct Server {
     started: Option<Mono>,
     /// True if more than `maxmemory` is used and nothing can be evicted.
     pub(crate) is_full: bool,
+    /// True if the measured memory lets no data grow. That does not begin while a checkpoint keeps old values.
+    is_exhausted: bool,
     pub(crate) candidates: Vec<Candidate>,
     /// Memory use when eviction last stopped, in bytes.
     pub(crate) used_after_eviction: u64,
@@ -164,6 +166,7 @@ impl Server {
             at: Now::default(),
             started: None,
             is_full: false,
+            is_exhausted: false,
             candidates: Vec::new(),
             used_after_eviction: u64::MAX,
             draws: Draws::new(seed, "cache", 0),
@@ -295,6 +298,8 @@ impl Server {
         self.stats.peak = self.stats.peak.max(Server::used_memory(cache));
         self.refresh(cache);
         cache.open_bytes_max = self.budget.part(OPEN_PARTS).min(OPEN_BYTES_MAX as u64) as usize;
+        self.is_exhausted = self.budget.is_exhausted() && (self.is_exhausted || !self.budget.is_freeing());
+        self.scripts.compiled_bytes_max = self.budget.part(scripts::COMPILED_PARTS);
         let own_time = self.clock.read(now, cache.time());
         let time =
             if role == Role::Primary || zoo::on(Bug::ExpiryByOwnClock) { own_time } else { cache.time() };

@@ -4,6 +4,7 @@
 //! up the lengths of the preceding parts, which takes a few microseconds for a million members. This
 //! structure is simpler and needs less memory than a balanced tree with counts.
 
+use crate::cost::is_sparse;
 use crate::value::Hashing;
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -81,6 +82,9 @@ impl Sorted {
     pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
         let score = self.scores.swap_remove(member)?;
         self.take_out(score, member);
+        if is_sparse(self.scores.len(), self.scores.capacity()) {
+            self.scores.shrink_to_fit();
+        }
         Some(score)
     }
 
@@ -96,6 +100,8 @@ impl Sorted {
         self.parts[part].remove(at);
         if self.parts[part].is_empty() {
             self.parts.remove(part);
+        } else if is_sparse(self.parts[part].len(), self.parts[part].capacity()) {
+            self.parts[part].shrink_to_fit();
         }
     }
 

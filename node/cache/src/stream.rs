@@ -136,7 +136,7 @@ impl Stream {
 
     /// Approximate memory use, in bytes.
     pub fn size(&self) -> usize {
-        self.entries.size() + self.groups.values().map(Group::size).sum::<usize>()
+        self.entries.size() + self.groups.iter().map(|(name, group)| name.len() + group.size()).sum::<usize>()
     }
 
     pub(crate) fn encode(&self, w: &mut Writer) {

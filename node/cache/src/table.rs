@@ -1,7 +1,7 @@
 //! The table of all commands.
 
 use crate::args::{Args, is};
-use crate::command::{Cx, Row};
+use crate::command::{Cx, Row, flag};
 use crate::fail::{Done, Fail};
 use crate::family;
 use hashbrown::HashTable;
@@ -72,6 +72,11 @@ pub fn all() -> impl Iterator<Item = &'static Row> {
 /// All commands in the order of their numbers. Each command is followed by its subcommands.
 pub(crate) fn everything() -> impl Iterator<Item = &'static Row> {
     all().flat_map(|row| std::iter::once(row).chain(row.subcommands))
+}
+
+/// The full names of all commands that may write.
+pub fn writing() -> impl Iterator<Item = &'static str> {
+    everything().filter(|row| row.has(flag::WRITE | flag::MAY_WRITE)).map(|row| full_name(number(row)))
 }
 
 /// The command with this name, in upper or lower case.

@@ -140,6 +140,18 @@ impl Value {
         true
     }
 
+    /// Frees the room of removed elements, once that is most of the collection's.
+    pub(crate) fn free_spare_room(&mut self) {
+        match self {
+            Value::List(items) if cost::is_sparse(items.len(), items.capacity()) => items.shrink_to_fit(),
+            Value::Hash(fields) if cost::is_sparse(fields.len(), fields.capacity()) => fields.shrink_to_fit(),
+            Value::Set(members) if cost::is_sparse(members.len(), members.capacity()) => {
+                members.shrink_to_fit()
+            }
+            _ => {}
+        }
+    }
+
     /// Approximate memory use, in bytes. Visits every element.
     pub fn size(&self) -> usize {
         let (own, elements) = match self {

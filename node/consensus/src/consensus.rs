@@ -229,6 +229,8 @@ impl Consensus {
         fn reach(&self) -> Option<Reach>;
         /// When another node last said that it is receiving the snapshot at `index`.
         fn snapshot_awaited(&self, index: Index) -> Option<Mono>;
+        /// True if the node in `slot` has said that it stores an entry after `index`.
+        fn has_stored_after(&self, slot: Slot, index: Index) -> bool;
         /// True if Raft wants to send a snapshot and none is prepared.
         fn snapshot_wanted(&self) -> bool;
         /// When this node's lease expires; `None` if it has no usable lease.

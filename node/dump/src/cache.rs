@@ -29,6 +29,8 @@ pub fn of_redis(path: &Path, manifest: &mut Manifest) -> Result<Cache> {
     let (mut cache, file) = (Cache::new(0), std::fs::read(path).context("the file of Redis")?);
     let losses =
         cache.read_foreign_rdb(&file).map_err(|why| anyhow!("the file of Redis can't be read: {why}"))?;
+    // A restore names them too, and they do not make the backup invalid.
+    manifest.caveats.extend(losses.clone());
     manifest.left_out.extend(losses);
     Ok(cache)
 }

@@ -17,6 +17,7 @@ impl Change {
             Change::Create { .. }
                 | Change::CreateUnnamed { .. }
                 | Change::Link { .. }
+                | Change::Name { replace: false, .. }
                 | Change::Write { .. }
                 | Change::Allocate { .. }
                 | Change::Clone { .. }

@@ -59,13 +59,15 @@ fn group_limit(read: &impl Fn(&Path) -> String) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"));
     let limits = groups.lines().filter_map(|line| {
         let (controllers, group) = line.split_once(':')?.1.split_once(":/")?;
-        let (root, file) = match controllers {
-            "" => ("/sys/fs/cgroup", "memory.max"),
-            "memory" => ("/sys/fs/cgroup/memory", "memory.limit_in_bytes"),
+        // Above `memory.high`, Linux throttles the group.
+        let (root, files): (_, &[&str]) = match controllers {
+            "" => ("/sys/fs/cgroup", &["memory.max", "memory.high"]),
+            "memory" => ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"]),
             _ => return None,
         };
-        let limit = |group: &Path| read(&Path::new(root).join(group).join(file)).trim().parse::<u64>().ok();
-        Path::new(group).ancestors().filter_map(limit).min()
+        let groups = Path::new(group).ancestors().map(|group| Path::new(root).join(group));
+        let paths = groups.flat_map(|group| files.iter().map(move |file| group.join(file)));
+        paths.filter_map(|path| read(&path).trim().parse::<u64>().ok()).min()
     });
     limits.min()
 }
@@ -92,6 +94,8 @@ mod tests {
             ("/sys/fs/cgroup/user/memory.max", "3221225472\n"),
         ];
         assert_eq!(mebibytes(3, &group), 1024);
+        let throttled = [&group[..], &[("/sys/fs/cgroup/user/shop/memory.high", "1073741824\n")]].concat();
+        assert_eq!(mebibytes(3, &throttled), 341);
         let container =
             [("/proc/self/cgroup", "4:memory:/a\n"), ("/sys/fs/cgroup/memory/memory.limit_in_bytes", "1000")];
         assert_eq!(mebibytes(3, &container), 64);

@@ -39,7 +39,7 @@ use std::time::Duration;
 
 pub use apparmor::forbidden;
 pub use point::{block, open, remove, vacate};
-pub use system::{available, clear};
+pub use system::{available, clear, is_writable};
 
 /// Receives the answer to a request, on any thread. It must not block.
 pub type Then<T> = Box<dyn FnOnce(Result<T, Errno>) + Send>;
@@ -98,6 +98,7 @@ pub struct Mount {
     /// The mount point as it was given. It may be a symbolic link to `directory`.
     point: PathBuf,
     invalidator: invalidate::Invalidator,
+    session: std::thread::JoinHandle<()>,
     mounted: bool,
 }
 
@@ -109,14 +110,19 @@ pub fn mount(backend: Arc<dyn Backend>, options: Options) -> Result<Mount, Error
     let directory = point::open(&options.directory).map_err(failed)?;
     let started =
         serve::start(backend, &directory, options.cache).map_err(|e| apparmor::explain(e, &directory));
-    let invalidator = started.inspect_err(|_| point::close(&options.directory)).map_err(failed)?;
+    let (invalidator, session) = started.inspect_err(|_| point::close(&options.directory)).map_err(failed)?;
     system::read_ahead(&directory);
-    Ok(Mount { directory, point: options.directory, invalidator, mounted: true })
+    Ok(Mount { directory, point: options.directory, invalidator, session, mounted: true })
 }
 
 impl Mount {
     pub fn directory(&self) -> &Path {
         &self.directory
+    }
+
+    /// Returns whether the kernel has closed the connection, as after `umount` or an abort.
+    pub fn has_ended(&self) -> bool {
+        self.session.is_finished()
     }
 
     /// Drops something from the kernel's caches. Does not block.

@@ -48,7 +48,11 @@ pub(crate) struct Server {
 }
 
 /// Mounts the tree and starts its server threads. The threads end once the tree is unmounted and unused.
-pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration) -> io::Result<Invalidator> {
+pub(crate) fn start(
+    backend: Arc<dyn Backend>,
+    directory: &Path,
+    cache: Duration,
+) -> io::Result<(Invalidator, thread::JoinHandle<()>)> {
     let (pages, orders) = Pages::new();
     let pages = Arc::new(pages);
     let (large, inbox) = channel();
@@ -72,8 +76,7 @@ pub(crate) fn start(backend: Arc<dyn Backend>, directory: &Path, cache: Duration
             tracing::error!(%error, "the mount has ended");
         }
     };
-    thread::Builder::new().name("mount".to_owned()).spawn(run)?;
-    Ok(invalidator)
+    Ok((invalidator, thread::Builder::new().name("mount".to_owned()).spawn(run)?))
 }
 
 fn config() -> Config {

@@ -107,8 +107,19 @@ pub(crate) fn is_mounted(point: &Path) -> bool {
     parent.zip(point.file_name()).is_some_and(|(parent, name)| device(&parent.join(name)).is_some())
 }
 
-/// Finds the device number of a node's mount without sending a request to the mount.
+/// Returns whether a node's files are mounted for writing on this canonical path. It sends no request to the mount.
+pub fn is_writable(directory: &Path) -> bool {
+    const OPTIONS: usize = 5;
+    field(directory, OPTIONS).is_some_and(|options| options.starts_with("rw"))
+}
+
 fn device(directory: &Path) -> Option<String> {
+    const DEVICE: usize = 2;
+    field(directory, DEVICE)
+}
+
+/// Reads a field of a node's mount in the kernel's list.
+fn field(directory: &Path, at: usize) -> Option<String> {
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").ok()?;
     // Fields: mount id, parent id, device, root, mount point. If a directory has several mounts, the last line
     // describes the visible mount.
@@ -117,7 +128,7 @@ fn device(directory: &Path) -> Option<String> {
     });
     let fields = lines.map(|line| line.split(' ').collect::<Vec<_>>());
     let mut own = fields.filter(|fields| fields.get(4).is_some_and(|field| unescaped(field) == directory));
-    own.next().map(|fields| fields[2].to_owned())
+    own.next().map(|fields| fields[at].to_owned())
 }
 
 /// Decodes a path from the kernel's mount list. Spaces and some other bytes are escaped as a backslash and

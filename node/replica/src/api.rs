@@ -520,6 +520,10 @@ pub struct MemoryStatus {
     pub used: u64,
     /// True while that is more than requests may take it to.
     pub is_short: bool,
+    /// True while the measured memory lets no data grow.
+    pub is_exhausted: bool,
+    /// The connection whose transaction keeps many old versions; 0 for a gRPC client.
+    pub oldest_reader: Option<u64>,
     pub old_versions: u64,
     /// Transactions, the work of statements, temporary tables and variables.
     pub sessions: u64,

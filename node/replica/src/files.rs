@@ -125,7 +125,11 @@ impl Replica {
             Request::Write { .. } | Request::WriteAfter { .. } => true,
             _ => return self.serve_files(now, ticket, request),
         };
-        if may_grow && self.tree().is_memory_full() {
+        let is_exhausted =
+            || self.config.limits.budget.is_exhausted() && !self.holds_writers(now, Room::Files);
+        // Readers take locks too, so a full share does not refuse them.
+        let locks = matches!(request, Request::Change { change: Change::Lock { .. }, .. });
+        if may_grow && self.tree().is_memory_full() || (may_grow || locks) && is_exhausted() {
             self.tell(ticket, Reply::Files(Err(Errno::NoSpace)));
         } else if self.holds_writers(now, Room::Files) || !self.files.held.is_empty() {
             self.files.held.push_back((ticket, request));

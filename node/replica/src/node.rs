@@ -309,7 +309,11 @@ impl Replica {
             if self.collecting {
                 self.collect();
             }
-            self.config.limits.budget.set_freeing(self.collecting || self.checkpoints.is_running());
+            let is_sent = self.prepared.as_ref().is_some_and(|prepared| prepared.sent_to.is_some());
+            self.config
+                .limits
+                .budget
+                .set_freeing(self.collecting || self.checkpoints.is_running() || is_sent);
             self.consult(now);
             self.release();
             self.end_probes(now);

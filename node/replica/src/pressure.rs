@@ -28,10 +28,13 @@ impl Replica {
         if budget.bytes().is_none() {
             return;
         }
-        let rows = store.usage().bytes.min(store.usage().bytes_max.unwrap_or(u64::MAX));
+        let rows = store.allocated_bytes().min(store.usage().bytes_max.unwrap_or(u64::MAX));
         let data = rows + self.rooms.plain_bytes() + self.rooms.files.state.memory_bytes();
         budget.follow(store.lowest_budget(), data);
         self.rooms.files.state.memory_bytes_max = budget.files_bytes_max();
+        let sessions = self.sessions.memory_bytes();
+        let transient = self.rooms.store.state.old_bytes() + sessions + self.consensus.log_memory_bytes();
+        budget.set_transient(transient, self.memory_holder(sessions));
         if budget.pressure() == Pressure::Low {
             return;
         }
@@ -47,6 +50,45 @@ impl Replica {
 
     fn has_many_old_versions(&self) -> bool {
         self.rooms.store.state.old_bytes() >= self.config.limits.budget.part(OLD_PARTS)
+    }
+
+    /// The session whose snapshot keeps many old versions.
+    fn oldest_reader(&self) -> Option<crate::SessionId> {
+        let others = self.oldest_export().unwrap_or(self.rooms.store.state.applied());
+        let (at, id) = self.sessions.oldest_reader()?;
+        (at < others && self.has_many_old_versions()).then_some(id)
+    }
+
+    fn client_of(&self, id: crate::SessionId) -> String {
+        match self.sessions.connection(id) {
+            0 => "a gRPC client, such as `plait sql`".to_owned(),
+            number => format!("connection {number}, which KILL {number} ends"),
+        }
+    }
+
+    /// A sentence for errors, which names who holds much memory. `sessions` is the memory of all sessions.
+    fn memory_holder(&self, sessions: u64) -> Option<String> {
+        let (old, much) = (self.rooms.store.state.old_bytes(), self.config.limits.budget.part(OLD_PARTS));
+        if old.max(sessions) < much {
+            return None;
+        }
+        if let Some((bytes, id)) = self.sessions.by_memory().first().filter(|it| it.0 > old.max(much)) {
+            return Some(format!(
+                "The largest session has {} MiB, and belongs to {}.",
+                bytes >> 20,
+                self.client_of(*id)
+            ));
+        }
+
+        let keeper = match self.oldest_reader() {
+            Some(id) => format!("the open transaction of {}", self.client_of(id)),
+            None if self.backup.is_some() => "a running backup; wait for its end".to_owned(),
+            None if self.prepared.is_some() => {
+                "a snapshot that another node receives; wait for its end".to_owned()
+            }
+            None => "a checkpoint; wait for its end".to_owned(),
+        };
+        (old >= much).then(|| format!("{} MiB of old row versions are kept for {keeper}.", old >> 20))
     }
 
     fn free_old_versions(&mut self, now: Now) {
@@ -134,6 +176,8 @@ impl Replica {
             budget: budget.bytes()?,
             used: budget.allocated(),
             is_short: budget.pressure() > Pressure::Low,
+            is_exhausted: budget.is_exhausted(),
+            oldest_reader: self.oldest_reader().map(|id| self.sessions.connection(id)),
             old_versions: self.rooms.store.state.old_bytes(),
             sessions: self.sessions.by_memory().iter().map(|(bytes, _)| bytes).sum(),
             cache_share: budget.cache_bytes_max(),

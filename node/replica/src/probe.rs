@@ -55,7 +55,9 @@ impl Replica {
         if room == Room::Store {
             self.admit_row()?;
         }
-        if room == Room::Files && self.rooms.files.state.is_memory_full() {
+        if room == Room::Files && self.rooms.files.state.is_memory_full()
+            || self.config.limits.budget.is_exhausted()
+        {
             return Err(ProbeFailure::MemoryFull);
         }
 

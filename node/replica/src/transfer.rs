@@ -69,6 +69,8 @@ pub(crate) struct Prepared {
     head: Option<Bytes>,
     mark: Mark,
     last_used: Mono,
+    /// The node that was sent the last chunk, unless an earlier chunk was asked for since.
+    pub sent_to: Option<Slot>,
 }
 
 /// A snapshot that is being received.
@@ -185,7 +187,8 @@ impl Replica {
             }
             let Some(members) = self.consensus.members() else { return };
             let mark = self.rooms.pin(members);
-            self.prepared = Some(Prepared { at: mark.at, mark, head: None, last_used: now.mono });
+            self.prepared =
+                Some(Prepared { at: mark.at, mark, head: None, last_used: now.mono, sent_to: None });
         }
         let prepared = self.prepared.as_mut().expect("it was made above");
         let Some(pinned) = self.rooms.pinned(&prepared.mark) else { return };
@@ -216,6 +219,7 @@ impl Replica {
         }
         let bytes =
             encode_chunk(&chunk.rows, chunk.next.as_deref(), prepared.head.as_ref().expect("it is ready"));
+        prepared.sent_to = chunk.next.is_none().then_some(from);
         if chunk.next.is_none() {
             self.counters.snapshots_sent += 1;
         }
@@ -465,7 +469,10 @@ impl Replica {
                 awaited.filter(|_| !zoo::on(Bug::WholeSnapshotDropped)).unwrap_or(prepared.last_used);
             now.mono.since(prepared.last_used.max(awaited)) > tick * PINNED_TICKS
         };
-        if self.prepared.as_ref().is_some_and(is_unused) {
+        let is_installed = |prepared: &Prepared| {
+            prepared.sent_to.is_some_and(|slot| self.consensus.has_stored_after(slot, prepared.at.index))
+        };
+        if self.prepared.as_ref().is_some_and(|prepared| is_unused(prepared) || is_installed(prepared)) {
             self.release_prepared();
         }
         self.install_stored(now);

@@ -88,7 +88,7 @@ pub struct Traffic {
 /// One row of the process list.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Process {
-    pub(crate) id: i64,
+    pub id: i64,
     pub(crate) user: String,
     pub(crate) host: String,
     pub(crate) database: Option<String>,

@@ -11,6 +11,8 @@ use std::collections::VecDeque;
 
 /// Number of this node's newest operations that it can tell from those of other nodes.
 const OWN_MAX: usize = 65_536;
+/// Cached statements, plans and programs may take one such part of the budget.
+const CACHED_PARTS: u64 = 16;
 
 /// State that the sessions of one node share.
 #[derive(Debug)]
@@ -24,6 +26,8 @@ pub struct Local {
     pub(crate) ids: IdBlocks,
     pub(crate) plans: Plans,
     pub(crate) programs: Programs,
+    /// The memory that was allocated for `plans` and `programs` since they were last emptied.
+    cached_bytes: u64,
     pub(crate) held: Held,
     /// The value of `SET GLOBAL long_query_time`, in microseconds.
     pub(crate) slow_us: Option<u64>,
@@ -40,6 +44,7 @@ impl Local {
             own: VecDeque::new(),
             plans,
             programs: Programs::default(),
+            cached_bytes: 0,
             held,
             slow_us: None,
         }
@@ -59,6 +64,22 @@ impl Local {
     /// For the only node of a cluster: ids rise in steps of one.
     pub fn with_dense_ids(self) -> Local {
         Local { ids: self.ids.anew(true), ..self }
+    }
+
+    /// Runs something that may add to the caches of statements and programs, and keeps those within their bound.
+    pub(crate) fn caching<T>(&mut self, work: impl FnOnce(&mut Local) -> T) -> T {
+        let before = self.held.budget().allocated();
+        let result = work(self);
+        self.cached_since(before);
+        result
+    }
+
+    /// Charges the caches with what the process has allocated beyond `before`. No estimate could know the size of a plan.
+    pub(crate) fn cached_since(&mut self, before: u64) {
+        self.cached_bytes += self.held.budget().allocated().saturating_sub(before);
+        if self.cached_bytes > self.held.budget().part(CACHED_PARTS) {
+            (self.plans, self.programs, self.cached_bytes) = Default::default();
+        }
     }
 
     pub fn slot(&self) -> Slot {

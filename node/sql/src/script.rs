@@ -6,6 +6,7 @@
 //! statement can be paused between two rows and resumed later, or restarted in a new transaction.
 
 use crate::dispatch;
+use crate::local::Local;
 use crate::parse::delimited::File;
 use crate::parse::load::{self, Load};
 use crate::parse::syntax::{self, Rows};
@@ -18,7 +19,6 @@ use crate::session::action::Action;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
 use crate::session::{Context, hangs_up};
-use crate::statement::cache::Plans;
 use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
 use crate::statement::{Statement, start};
@@ -113,7 +113,7 @@ impl Script {
     pub fn next(
         &mut self,
         vars: &mut Vars,
-        plans: &mut Plans,
+        local: &mut Local,
         ctx: &Context<'_>,
     ) -> Option<Result<Action, Error>> {
         loop {
@@ -136,11 +136,14 @@ impl Script {
                 None => {}
             }
             // Catch panics, so that a parser bug ends only this statement and its session instead of crashing the node.
-            let planned = catch_unwind(AssertUnwindSafe(|| self.plan(vars, plans, ctx)));
+            let planned = catch_unwind(AssertUnwindSafe(|| self.plan(vars, local, ctx)));
             let planned = planned.unwrap_or_else(|panic| Err(panicked(&*panic)));
             match planned {
                 Ok(Some(actions)) => self.actions = actions.into(),
                 Ok(None) => return None,
+                Err(Error::Syntax { why }) => {
+                    return Some(Err(Error::Syntax { why: why + &special_space(&self.sql) }));
+                }
                 Err(error) => return Some(Err(error)),
             }
         }
@@ -212,7 +215,7 @@ impl Script {
     fn plan(
         &mut self,
         vars: &mut Vars,
-        plans: &mut Plans,
+        local: &mut Local,
         ctx: &Context<'_>,
     ) -> Result<Option<Vec<Action>>, Error> {
         vars.watch.text = Text::Request;
@@ -231,7 +234,7 @@ impl Script {
         }
         if self.rest.is_none() {
             let runs = matches!(self.what, What::Run);
-            if let Some(action) = if runs { self.known(vars, plans, ctx)? } else { None } {
+            if let Some(action) = if runs { self.known(vars, local, ctx)? } else { None } {
                 vars.counts.count_text(&self.sql);
                 self.rest = Some(VecDeque::new());
                 return Ok(Some(vec![action]));
@@ -271,11 +274,11 @@ impl Script {
     }
 
     /// Recognises a frequent statement by its text, or one with long lists, which are read in parts.
-    fn known(&self, vars: &mut Vars, plans: &mut Plans, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
+    fn known(&self, vars: &mut Vars, local: &mut Local, ctx: &Context<'_>) -> Result<Option<Action>, Error> {
         if let Some(action) = plain(&self.sql, vars) {
             return Ok(Some(action));
         }
-        if let Some((query, values)) = plans.get(&self.sql) {
+        if let Some((query, values)) = local.caching(|local| local.plans.get(&self.sql)) {
             vars.params = values;
             return start(query, vars, ctx).map(Some);
         }
@@ -326,4 +329,15 @@ pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Error {
 /// The answer of a statement that has nothing to report.
 pub(crate) fn done() -> Action {
     Action::Answer(StepResult::Done(Done::default()))
+}
+
+/// A hint for a syntax error, if the text has a space outside of quotes that SQL takes for a letter.
+fn special_space(sql: &str) -> String {
+    use plait_base::lexer::{Kind, Lexer};
+    let is_special = |c: &char| !c.is_ascii() && c.is_whitespace() || matches!(c, '\u{200b}' | '\u{feff}');
+    let mut words = Lexer::new(sql).filter(|token| matches!(token.kind, Kind::Word | Kind::Number));
+    let found = words.find_map(|token| sql.get(token.start..token.end)?.chars().find(is_special));
+    found.map_or_else(String::new, |c| {
+        format!("; the text has U+{:04X}, a no-break or other special space: use a plain one", u32::from(c))
+    })
 }

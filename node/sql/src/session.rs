@@ -420,7 +420,7 @@ impl Session {
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
         }
-        let action = job.next(&mut self.vars, &mut local.plans, ctx);
+        let action = job.next(&mut self.vars, local, ctx);
         // Any other action may commit the open transaction.
         if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
             && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
@@ -659,31 +659,8 @@ impl Session {
     /// Opens a transaction.
     pub(crate) fn open(&mut self, isolation: Isolation) -> &mut Txn {
         self.log = StatementLog::default();
+        self.admitted[0] = 0;
         self.txn.insert(Txn::new(isolation))
-    }
-
-    /// Commits the open transaction, if there is one, and continues with `then`.
-    pub(crate) fn commit(
-        &mut self,
-        job: &mut Job,
-        store: &Store,
-        ctx: &Context<'_>,
-        then: Option<Action>,
-    ) -> Flow {
-        let Some(mut txn) = self.txn.take() else { return self.committed(job, store, ctx, then) };
-        if let Err(error) = self.vars.locks.stand_behind(&mut txn, store) {
-            return Flow::Fail(error);
-        }
-        job.rest_on(txn.depends_on());
-        match job.send(&txn, store, self.vars.held.budget(), ctx.now.mono) {
-            Err(error) => Flow::Fail(error),
-            Ok(Some(op)) => {
-                let log = std::mem::take(&mut self.log);
-                job.phase = Phase::Commit { txn: Box::new(txn), log, then };
-                Flow::Return(Progress::Order(op))
-            }
-            Ok(None) => self.committed(job, store, ctx, then),
-        }
     }
 }
 

@@ -98,10 +98,21 @@ enum Built {
 }
 
 impl Way {
-    /// The memory that the work so far takes beyond what the end of the alteration frees.
-    fn growth(&self, old: &Table) -> u64 {
+    /// Like [`growth`](Way::growth) after the last row, with the new definition and the implied cells.
+    fn whole_growth(&self, old: &Table, def: &TableDef, reserved: u64) -> u64 {
+        let implied = match self {
+            Way::InPlace(info, _) => old.implied_bytes_under(info).saturating_sub(old.implied_bytes()),
+            Way::Copy(..) => 0,
+        };
+        let definition = def.memory_bytes().saturating_sub(old.info().def.memory_bytes());
+        self.growth(old, reserved) + implied + definition
+    }
+
+    /// The memory that the work so far takes beyond what the end of the alteration frees. `reserved` is already counted
+    /// for the old table's implied cells.
+    fn growth(&self, old: &Table, reserved: u64) -> u64 {
         match self {
-            Way::Copy(copy, _) => copy.memory_bytes().saturating_sub(old.memory_bytes()),
+            Way::Copy(copy, _) => copy.memory_bytes().saturating_sub(old.memory_bytes() + reserved),
             Way::InPlace(_, built) => {
                 let bytes = |built: &Built| match built {
                     Built::Kept(at) => old.indexes[*at].bytes,
@@ -135,6 +146,7 @@ impl Store {
             },
         };
         let table = &self.tables[&alter.table];
+        let reserved = self.reserved_bytes(table);
         let Altering { def, from, way, is_rebuild, foreign, checks, .. } = &mut *altering;
         let none = match way {
             Way::InPlace(_, built) => {
@@ -178,14 +190,20 @@ impl Store {
                 }),
             };
             // A rebuild that frees nothing and finds no room leaves the rows as they are.
-            if done.is_ok() && *is_rebuild && way.growth(table) > self.room() {
+            if done.is_ok() && *is_rebuild && way.growth(table, reserved) > self.room() {
                 let in_place = self.begin_alter(seqno, alter, false);
                 *budget = 0;
                 return in_place.map(|altering| *under_way = Some(Box::new(altering))).err().map(Err);
             }
-            if let Err(error) = done.and_then(|()| self.admit_growth(&def.name, way.growth(table))) {
+            if let Err(error) = done.and_then(|()| self.admit_growth(&def.name, way.growth(table, reserved)))
+            {
                 return Some(Err(error));
             }
+        }
+        if self.counts_derived()
+            && let Err(error) = self.admit_growth(&def.name, way.whole_growth(table, def, reserved))
+        {
+            return Some(Err(error));
         }
         self.end_alter(seqno, alter.table, *altering);
         Some(Ok(Verdict::done(seqno)))

@@ -355,7 +355,13 @@ impl Store {
                     Store::hash_out(&mut self.state, &mut table.hash, &export_key, &value);
                 }
                 match entry.newest.body {
-                    Body::Row(_) => table.live -= 1,
+                    Body::Row(_) => {
+                        table.live -= 1;
+                        if let Some(at) = info.layout_number(entry.newest.seqno) {
+                            table.in_layouts[at] -= 1;
+                            self.memory.implied -= info.layouts[at].implied_bytes();
+                        }
+                    }
                     Body::Tombstone { purged: Seqno::ZERO } => {
                         table.tombstone_bytes -= tombstone_bytes;
                         self.tombstone_bytes -= tombstone_bytes;
@@ -440,6 +446,9 @@ impl Store {
         let def = admitted(self.compile, def)?;
         self.admit_foreign(seqno, None, &def, unchecked)?;
         self.admit_parent(&def, unchecked)?;
+        if self.counts_derived() {
+            self.admit_growth(&def.name, def.memory_bytes())?;
+        }
         self.tell_parents(seqno, &def);
         let id = TableId(self.next_table);
         self.next_table += 1;

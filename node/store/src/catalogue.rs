@@ -30,6 +30,7 @@ pub fn normal(compile: Compile, def: &TableDef) -> Result<TableDef, Error> {
         mode: None,
         clock: None,
         rebuilds: false,
+        numbers_zeros: false,
         ..def.clone()
     };
     if def.columns.is_empty() {

@@ -10,7 +10,7 @@ use crate::zoo::{self, Bug};
 use plait_base::Seqno;
 
 /// Number of places that an empty queue of garbage keeps.
-const QUEUE_KEPT: usize = 4096;
+const QUEUE_KEPT: usize = 256;
 /// Units of work for freeing one page of a dropped table.
 const PAGE_WORK: u32 = 8;
 

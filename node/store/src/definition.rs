@@ -294,6 +294,9 @@ pub struct TableDef {
     pub clock: Option<Clock>,
     /// True if an ALTER copies the rows to free the cells of dropped columns. It applies only to this operation.
     pub rebuilds: bool,
+    /// True if a column that an ALTER makes AUTO_INCREMENT gets ids for 0 as well as for NULL. It applies only to this
+    /// operation.
+    pub numbers_zeros: bool,
 }
 
 /// The time zone of a session, and the time of its statement.

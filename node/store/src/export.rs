@@ -319,6 +319,10 @@ impl Importer {
                             return Err(codec::Error::Tag { what: "a row's cells", tag: row.len() as u64 });
                         }
                         table.live += 1;
+                        if let Some(at) = table.info().layout_number(seqno) {
+                            table.in_layouts[at] +=
+                                u64::from(!crate::zoo::on(crate::zoo::Bug::ImportForgetsDefaults));
+                        }
                         Body::Row(row)
                     }
                     tag => return Err(codec::Error::Tag { what: "a version", tag: tag.into() }),

@@ -11,7 +11,7 @@
 
 use crate::op::Source;
 use crate::stored::Version;
-use crate::table::TableInfo;
+use crate::table::{Table, TableInfo};
 use crate::value::Value;
 use crate::zoo::Bug;
 use crate::{row, zoo};
@@ -22,6 +22,8 @@ use std::borrow::Cow;
 /// Maximum number of old layouts of a table. At the limit, the next ADD or DROP COLUMN copies the rows, which
 /// removes all old layouts. InnoDB has the same limit.
 pub(crate) const LAYOUTS_MAX: usize = 64;
+/// Cost of a [`Cell`] in memory.
+pub(crate) const CELL_BYTES: u64 = 16;
 
 /// The layout of rows that were written before an ALTER.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,6 +77,14 @@ pub(crate) fn altered(old: &[Layout], width: usize, sources: &[Source], seqno: S
 }
 
 impl Layout {
+    /// The size of the *implied cells* of a row: those that it reads from this layout, and gets when it is written or restored.
+    pub fn implied_bytes(&self) -> u64 {
+        self.columns
+            .iter()
+            .map(|cell| if let Cell::Added(bytes) = cell { bytes.len() as u64 } else { 0 })
+            .sum()
+    }
+
     /// Converts a row of this layout to the current one.
     fn read(&self, old: &[u8]) -> Vec<u8> {
         if zoo::on(Bug::OldRowNewSchema) {
@@ -82,8 +92,7 @@ impl Layout {
             values.resize(self.columns.len(), Value::Null);
             return row::encode(&values);
         }
-        let added = |cell: &Cell| if let Cell::Added(bytes) = cell { bytes.len() } else { 0 };
-        let mut new = Vec::with_capacity(old.len() + self.columns.iter().map(added).sum::<usize>());
+        let mut new = Vec::with_capacity(old.len() + self.implied_bytes() as usize);
         let cells = row::cells(old).expect("a kept row was whole when it was applied");
         for column in &self.columns {
             new.extend_from_slice(match column {
@@ -130,7 +139,29 @@ impl Layout {
     }
 }
 
+impl Table {
+    pub fn in_current_layout(&self) -> u64 {
+        self.live - self.in_layouts.iter().sum::<u64>()
+    }
+
+    /// The size of the implied cells of all rows.
+    pub fn implied_bytes(&self) -> u64 {
+        self.implied_bytes_under(self.info())
+    }
+
+    /// The same under the definition that an ALTER is about to give the table.
+    pub fn implied_bytes_under(&self, info: &TableInfo) -> u64 {
+        let rows = self.in_layouts.iter().copied().chain([self.in_current_layout()]);
+        rows.zip(&info.layouts).map(|(rows, layout)| rows * layout.implied_bytes()).sum()
+    }
+}
+
 impl TableInfo {
+    /// The position of the old layout of a row version written at `seqno`.
+    pub(crate) fn layout_number(&self, seqno: Seqno) -> Option<usize> {
+        self.layouts.iter().position(|layout| seqno < layout.until)
+    }
+
     /// The layout of a row version written at `seqno`; `None` if it has the current layout.
     fn layout_at(&self, seqno: Seqno) -> Option<&Layout> {
         // Most tables have no old layout, and most rows were written after the last layout change.

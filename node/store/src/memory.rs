@@ -1,19 +1,25 @@
 //! The limit on the store's memory. A change that would grow the store beyond it is refused with error 1114.
 //!
-//! The size is computed from the newest rows and their index entries, with fixed costs, and not measured. So all nodes
+//! The size is computed from the definitions, the newest rows and their index entries, with fixed costs. So all nodes
 //! get the same number, also after an import. The limit is part of the cluster's agreement ([`crate::versions`]).
 //! Invariant: a change that does not grow the store is never refused, so DELETE and DROP always work.
 //! Older versions and rows that wait to be collected are counted apart, by each node for itself.
 
+mod definition;
+
 use crate::error::Error;
-use crate::op::{RowChange, RowOp, WriteSet};
+use crate::fulltext::large;
+use crate::key::KEY_BYTES_MAX;
+use crate::op::{Op, RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::table::{Table, TableInfo};
 use crate::zoo::{self, Bug};
-use crate::{names, row};
+use crate::{IndexDef, index, names, row};
 use plait_base::Seqno;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// The first rules that count parsed definitions and implied cells, and admit index entries by their true length.
+pub(crate) const DERIVED_RULES: u16 = 4;
 /// Cost of a row beside its exported bytes: its share of a page.
 pub(crate) const ROW_BYTES: u64 = 8;
 /// What an export adds to a row's key and cells, at the most: its table and its seqno.
@@ -56,6 +62,9 @@ pub struct Usage {
 pub(crate) struct Memory {
     /// Sum of [`Table::overhead`] over the tables that exist.
     pub overhead: u64,
+    /// The same for [`TableInfo::parsed_bytes`] and for [`Table::implied_bytes`].
+    pub parsed: u64,
+    pub implied: u64,
     max: Option<u64>,
     budget: Option<u64>,
     /// The room that was left at the last refusal, or 0. It is only reported, and decides nothing.
@@ -72,6 +81,24 @@ fn row_bytes(info: &TableInfo, key: &[u8], row: &[u8]) -> u64 {
     (key.len() + row.len()) as u64 + EXPORT_BYTES + ROW_BYTES + info.def.indexes.len() as u64 * ENTRY_BYTES
 }
 
+/// Cost of a row with all its index entries.
+fn indexed_row_bytes(info: &TableInfo, key: &[u8], row: &[u8]) -> u64 {
+    let entries = |def: &IndexDef| match def.fulltext {
+        true => large::cost(info, def, row, key),
+        false => index::cost([&index::place_of(info, def, row).0], key),
+    };
+    (key.len() + row.len()) as u64
+        + EXPORT_BYTES
+        + ROW_BYTES
+        + info.def.indexes.iter().map(entries).sum::<u64>()
+}
+
+/// The most that the index entries of a table can cost for a write-set with so many rows and bytes.
+fn entries_bytes_max(info: &TableInfo, rows: usize, length: usize) -> u64 {
+    let entries = info.def.indexes.iter().map(|def| if def.fulltext { length } else { rows } as u64);
+    entries.sum::<u64>() * entry_bytes(2 * KEY_BYTES_MAX)
+}
+
 impl Table {
     /// The memory that the newest rows take beyond their exported bytes.
     pub fn overhead(&self) -> u64 {
@@ -81,13 +108,21 @@ impl Table {
     pub fn memory_bytes(&self) -> u64 {
         self.hash.bytes() + self.overhead()
     }
+
+    /// The memory that is freed with the table.
+    pub fn allocated_bytes(&self) -> u64 {
+        self.memory_bytes() + self.info().parsed_bytes()
+    }
 }
 
 impl crate::Txn {
     /// The memory that the transaction's writes need on its node, at the most.
     pub fn memory_bytes(&self) -> u64 {
         let rows = self.written().map(|(_, rows)| rows).sum::<u64>();
-        self.bytes() * WRITTEN_COPIES + self.replaced_bytes() + rows * WRITTEN_ROW_BYTES
+        self.bytes() * WRITTEN_COPIES
+            + self.replaced_bytes()
+            + self.auxiliary_bytes()
+            + rows * WRITTEN_ROW_BYTES
     }
 }
 
@@ -111,7 +146,7 @@ impl Store {
     /// The memory of what only open snapshots, exports and checkpoints still need.
     pub fn old_bytes(&self) -> u64 {
         let older = self.tables.values().map(|table| table.rows.older_bytes());
-        let dropped = self.dropped.iter().map(|(_, id)| self.tables[id].memory_bytes());
+        let dropped = self.dropped.iter().map(|(_, id)| self.tables[id].allocated_bytes());
         older.chain(dropped).sum::<u64>() + (self.garbage() + self.tombstones()) as u64 * GARBAGE_BYTES
     }
 
@@ -133,7 +168,37 @@ impl Store {
     }
 
     pub(crate) fn memory_bytes(&self) -> u64 {
-        self.state.bytes() + self.memory.overhead
+        let derived = if self.counts_derived() { self.memory.parsed + self.memory.implied } else { 0 };
+        self.state.bytes() + self.memory.overhead + derived
+    }
+
+    /// The estimate of what the newest state really takes, whichever rules are in force.
+    pub fn allocated_bytes(&self) -> u64 {
+        self.state.bytes() + self.memory.overhead + self.memory.parsed
+    }
+
+    pub(crate) fn counts_derived(&self) -> bool {
+        self.rules >= DERIVED_RULES
+    }
+
+    /// The part of a table's implied cells for which the limit has room. It is less than all only after an upgrade, or if
+    /// the limit was lowered.
+    pub(crate) fn reserved_bytes(&self, table: &Table) -> u64 {
+        let excess = self.memory.max.map_or(0, |max| self.memory_bytes().saturating_sub(max));
+        if self.counts_derived() { table.implied_bytes().saturating_sub(excess) } else { 0 }
+    }
+
+    /// Returns whether an operation makes the catalogue larger.
+    pub fn grows_catalogue(&self, op: &Op) -> bool {
+        match op {
+            Op::Create(def) => self.table(&def.name, self.newest).is_none(),
+            Op::Alter(alter) => self.tables.get(&alter.table).is_some_and(|table| {
+                let new = crate::catalogue::normal(self.compile, &alter.def);
+                new.is_ok_and(|new| new.memory_bytes() > table.info().def.memory_bytes())
+            }),
+            Op::Edit(edit) => edit.growth() > 0,
+            _ => false,
+        }
     }
 
     /// The bytes by which the store may still grow.
@@ -144,7 +209,9 @@ impl Store {
     /// Reads the agreement and adds up the tables. Call it after a change of the catalogue, and after an import.
     pub(crate) fn count_memory(&mut self) {
         let existing = self.tables.values().filter(|table| table.dropped.is_none());
-        self.memory.overhead = existing.map(Table::overhead).sum();
+        self.memory.overhead = existing.clone().map(Table::overhead).sum();
+        self.memory.parsed = existing.clone().map(|table| table.info().parsed_bytes()).sum();
+        self.memory.implied = existing.map(Table::implied_bytes).sum();
         self.memory.max = self.agreed_memory(self.newest);
         self.memory.budget = self.agreed_budget(self.newest);
         self.rules = self.agreed_versions(self.newest).rules;
@@ -169,7 +236,9 @@ impl Store {
     pub(crate) fn may_outgrow(&self, set: &WriteSet, length: usize) -> bool {
         let empty_row = set.tables.iter().map(|(id, _)| row_bytes(self.tables[id].info(), &[], &[])).max();
         let most = length as u64 + set.rows.len() as u64 * empty_row.unwrap_or(0);
-        most > self.room() && !zoo::on(Bug::GrowthNotCertified)
+        let tables = set.tables.iter().filter(|_| self.counts_derived());
+        let entries = tables.map(|(id, _)| entries_bytes_max(self.tables[id].info(), set.rows.len(), length));
+        most + entries.max().unwrap_or(0) > self.room() && !zoo::on(Bug::GrowthNotCertified)
     }
 
     /// The bytes that one certified row adds to the store; negative if it frees some.
@@ -177,7 +246,8 @@ impl Store {
         let table = &self.tables[&set.tables[op.table].0];
         let info = table.info();
         let old = table.rows.get(op.key.as_ref()).and_then(|entry| info.row(entry.newest));
-        let cost = |row: Option<&[u8]>| row.map_or(0, |row| row_bytes(info, &op.key, row) as i64);
+        let bytes = if self.counts_derived() { indexed_row_bytes } else { row_bytes };
+        let cost = |row: Option<&[u8]>| row.map_or(0, |row| bytes(info, &op.key, row) as i64);
         let new = match &op.change {
             _ if names::is_hidden(info.name()) => return 0,
             RowChange::Insert(row) => cost(Some(row)),

@@ -34,7 +34,7 @@ pub enum Kind {
     Versions = 5,
 }
 
-const KINDS: [Kind; 5] = [Kind::Database, Kind::Procedure, Kind::Function, Kind::User, Kind::Versions];
+pub const KINDS: [Kind; 5] = [Kind::Database, Kind::Procedure, Kind::Function, Kind::User, Kind::Versions];
 
 /// Identifies an object.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -84,6 +84,13 @@ impl Edit {
     /// An edit of one object.
     pub fn of(name: Name, before: Option<Vec<u8>>, after: Option<Vec<u8>>) -> Edit {
         Edit { changes: vec![Change { name, before, after }], ..Edit::default() }
+    }
+
+    /// The bytes that the edit adds to databases, routines and users.
+    pub(crate) fn growth(&self) -> u64 {
+        let length = |value: &Option<Vec<u8>>| value.as_ref().map_or(0, |value| value.len() as i64);
+        let changes = self.changes.iter().filter(|change| change.name.kind != Kind::Versions);
+        changes.map(|change| length(&change.after) - length(&change.before)).sum::<i64>().max(0) as u64
     }
 
     pub(crate) fn encode(&self, w: &mut Writer) {
@@ -168,6 +175,9 @@ impl Store {
             if before != after {
                 writes.insert(name.clone(), after.clone());
             }
+        }
+        if self.counts_derived() && edit.empties.is_none() {
+            self.admit_growth("mysql", edit.growth())?;
         }
         let mut dropped = Vec::new();
         if let Some(database) = &edit.empties {

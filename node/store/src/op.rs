@@ -20,12 +20,13 @@ const VERSION: u8 = 2;
 
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
 /// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory. From version 3 on, an ALTER
-/// converts with the code of INSERT, in its session's time zone.
+/// converts with the code of INSERT, in its session's time zone. From version 4 on, the limit also counts parsed definitions
+/// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 3;
+pub const RULES: u16 = 4;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 

@@ -179,7 +179,7 @@ impl Store {
     /// The memory of the dropped tables that are kept until both checkpoints are newer than their drop.
     pub fn dropped_bytes(&self) -> u64 {
         let kept = self.dropped.iter().filter(|(seqno, _)| *seqno > self.forgotten);
-        kept.map(|(_, id)| self.tables[id].memory_bytes()).sum()
+        kept.map(|(_, id)| self.tables[id].allocated_bytes()).sum()
     }
 
     /// Number of the tombstones that certification still uses.

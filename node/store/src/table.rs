@@ -42,9 +42,16 @@ pub struct TableInfo {
     pub(crate) ids_of: TableId,
     /// Layouts of rows that were written under earlier definitions, oldest first.
     pub(crate) layouts: Vec<Layout>,
+    /// The result of [`TableDef::parsed_bytes`].
+    pub(crate) def_bytes: u64,
 }
 
 impl TableInfo {
+    /// The memory of the definition and the layouts, beyond their exported bytes.
+    pub(crate) fn parsed_bytes(&self) -> u64 {
+        self.def_bytes + (self.layouts.len() * self.def.columns.len()) as u64 * layout::CELL_BYTES
+    }
+
     /// A number of the table that stays the same through RENAME and ALTER, but not through TRUNCATE.
     pub fn lineage(&self) -> u32 {
         self.ids_of.0
@@ -70,6 +77,7 @@ impl TableInfo {
             id,
             schema_version,
             created,
+            def_bytes: def.parsed_bytes(),
             def,
             heads,
             primary,
@@ -230,6 +238,8 @@ pub(crate) struct Table {
     pub names: Vec<String>,
     /// Number of rows that are not deleted.
     pub live: u64,
+    /// How many of them have each of the definition's old layouts.
+    pub in_layouts: Vec<u64>,
     /// Size of the remembered tombstones, in bytes.
     pub tombstone_bytes: u64,
     /// Hash of this table's part of the state.
@@ -241,6 +251,7 @@ impl Table {
         Table {
             changed: marks.0,
             indexes: info.def.indexes.iter().map(|_| Index::default()).collect(),
+            in_layouts: vec![0; info.layouts.len()],
             names: vec![info.name().to_owned()],
             heads: vec![TableHead { seqno: marks.0, info: Arc::new(info), marks: marks.1 }],
             dropped: None,
@@ -279,6 +290,9 @@ impl Table {
     /// Sets a new definition or new id high-water marks. They take effect at `head.seqno`.
     pub fn set_head(&mut self, head: TableHead) {
         self.changed = head.seqno;
+        if head.info.layouts.len() > self.in_layouts.len() {
+            self.in_layouts.push(self.in_current_layout());
+        }
         match self.heads.last_mut() {
             Some(last) if last.seqno == head.seqno => *last = head,
             _ => self.heads.push(head),

@@ -100,6 +100,8 @@ pub struct Txn {
     bytes_at_mark: u64,
     /// Size of the stored rows that the writes replace or delete. The transaction has a copy of each.
     replaced_bytes: u64,
+    /// Size of the rows in `undo`.
+    undo_bytes: u64,
     depends_on: Seqno,
     /// True if foreign keys are checked (MySQL's `foreign_key_checks`).
     pub foreign_checks: bool,
@@ -139,6 +141,9 @@ struct Part {
     writes: BTreeMap<Vec<u8>, Write>,
     /// Index entries of the written rows, for each secondary key.
     places: Vec<BTreeSet<Vec<u8>>>,
+    /// The memory of those entries, and the size of the written rows without their keys.
+    places_bytes: u64,
+    rows_bytes: u64,
     reads: BTreeMap<Vec<u8>, Seqno>,
     /// Parents of written rows, which must still exist at the commit.
     held: BTreeMap<Vec<u8>, Seqno>,
@@ -188,6 +193,7 @@ impl Txn {
             bytes: 0,
             bytes_at_mark: 0,
             replaced_bytes: 0,
+            undo_bytes: 0,
             mark: 0,
             savepoints: Vec::new(),
             unlocked: UnlockedReads::default(),
@@ -293,7 +299,7 @@ impl Txn {
     /// Begins a statement: [`undo`](Txn::undo) will return to this state.
     pub fn mark(&mut self) {
         if self.savepoints.is_empty() {
-            self.undo.clear();
+            self.clear_undo();
         }
         self.mark = self.undo.len();
         self.bytes_at_mark = self.bytes;
@@ -430,6 +436,8 @@ impl Txn {
             info: Arc::clone(info),
             writes: BTreeMap::new(),
             places: info.def.indexes.iter().map(|_| BTreeSet::new()).collect(),
+            places_bytes: 0,
+            rows_bytes: 0,
             reads: BTreeMap::new(),
             held: BTreeMap::new(),
             ranges: Vec::new(),
@@ -519,6 +527,17 @@ impl Txn {
     /// Size of the stored rows that the transaction has changed or deleted.
     pub fn replaced_bytes(&self) -> u64 {
         self.replaced_bytes
+    }
+
+    /// The memory of the undo log and of the transaction's own index entries.
+    pub(crate) fn auxiliary_bytes(&self) -> u64 {
+        self.undo_bytes + self.tables.values().map(|part| part.places_bytes).sum::<u64>()
+    }
+
+    /// The bytes by which the written rows of clients' tables are longer than those that they replace.
+    pub fn growth(&self) -> u64 {
+        let parts = self.tables.values().filter(|part| !names::is_hidden(part.info.name()));
+        parts.map(|part| part.rows_bytes).sum::<u64>().saturating_sub(self.replaced_bytes)
     }
 
     /// Approximate size of the written keys and rows, in bytes.

@@ -5,7 +5,7 @@
 //! A node also announces its [`Capacity`] and its budget, and the lowest of each becomes the limit.
 //! Invariant: the agreed versions never fall, and they rise only to what all three announcements allow at that position.
 
-use crate::memory::Capacity;
+use crate::memory::{Capacity, DERIVED_RULES};
 use crate::objects::{Change, Edit, Kind, Name};
 use crate::store::Store;
 use crate::zoo::{self, Bug};
@@ -149,9 +149,13 @@ impl Store {
         let common = counted.clone().map(Versions::decode).fold(own, Versions::lowest);
         let agreed = Versions::decode(agreement.before.as_deref());
         // A store that is upgraded or restored keeps its rows, and may grow by a quarter.
-        let grown = self.memory_bytes() / 4 * 5;
+        let begins_to_count = agreed.rules < DERIVED_RULES && common.rules >= DERIVED_RULES;
+        let uncounted = if begins_to_count { self.memory.parsed } else { 0 };
+        let grown = (self.memory_bytes() + uncounted) / 4 * 5;
         let floor = match memory(agreement.before.as_deref()) {
-            Some([max, floor]) if agreed.rules < common.rules => floor.max(grown.min(max)),
+            Some([max, floor]) if agreed.rules < common.rules => {
+                floor.max(grown.min(max.saturating_add(uncounted)))
+            }
             Some([_, floor]) => floor,
             None => grown,
         };

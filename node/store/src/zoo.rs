@@ -65,6 +65,8 @@ plait_base::planted_bugs! {
     GrowthNotCertified,
     /// A node that loads a checkpoint or a snapshot does not count the memory of its index entries.
     ImportForgetsIndexes,
+    /// Such a node does not count the defaults that old rows have in added columns.
+    ImportForgetsDefaults,
     /// The search of a write passes over a matching row that is newer than the snapshot.
     NewRowPassedOver,
     /// With `innodb_snapshot_isolation = OFF`, writes and locking reads still see the snapshot.

@@ -95,7 +95,13 @@ fn keys_go_to_plait_and_back(version: &str) {
     plait(&["wait", "--for", "equal"]).ok();
     let expected = cache("default", &["EVAL", READ, "0"]);
 
+    let has_expiring_fields = version != "redis-7.2";
+    if has_expiring_fields {
+        cache("default", &["HEXPIRE", "hash", "9000", "FIELDS", "1", "d"]);
+    }
     plait(&["backup", "create"]).ok();
+    let verified = plait(&["backup", "verify", "--json"]).ok().json();
+    assert_eq!(verified["caveats"][0].is_string(), has_expiring_fields, "{verified}");
     plait(&["backup", "restore", "latest", "--into", "copy"]).ok();
     assert_eq!(cache("copy", &["EVAL", READ, "0"]), expected);
 

@@ -1,4 +1,5 @@
-//! A client that shares no code with the probes. It stores a new row, key or file, as an application does.
+//! A client that shares no code with the probes. It stores a new row, key or file, as an application does:
+//! as a user without privileges, and through the mounts.
 
 use plait_client::ports::Block;
 use plait_proto::doors::CACHE_FRONT;
@@ -8,11 +9,13 @@ use plait_tests::wait;
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::process::Stdio;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 pub const SERVICES: [&str; 3] = ["sql", "cache", "files"];
+/// False on a machine without FUSE.
+pub static MOUNTED: AtomicBool = AtomicBool::new(false);
 static NEXT: AtomicU64 = AtomicU64::new(0);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,8 +33,8 @@ fn patience() -> Duration {
 }
 
 fn insert(port: u16) -> bool {
-    Raw::try_open(port)
-        .is_some_and(|mut raw| raw.query("INSERT INTO shop.visits (note) VALUES ('a visit')") == Told::Ok)
+    Raw::try_open_as("visitor", port)
+        .is_some_and(|mut raw| raw.query("INSERT INTO app.visits (note) VALUES ('a visit')") == Told::Ok)
 }
 
 fn set(port: u16) -> bool {
@@ -44,6 +47,11 @@ fn set(port: u16) -> bool {
     talk().unwrap_or(false)
 }
 
+/// Another process does it, so that no file of a paused node is ever open in this one.
+fn touch(path: &std::path::Path) -> bool {
+    std::process::Command::new("touch").arg(path).output().is_ok_and(|output| output.status.success())
+}
+
 /// Makes one attempt in a thread of its own, which goes on if the server holds it.
 fn attempt(cluster: &Cluster, service: &str, within: Duration) -> bool {
     let block = Block::new(cluster.base).expect("a block");
@@ -53,10 +61,13 @@ fn attempt(cluster: &Cluster, service: &str, within: Duration) -> bool {
         // The files have no front door, so a write on any node counts.
         _ => Vec::from(["n1", "n2", "n3"].map(|node| {
             let path = format!("var/visit-{}", NEXT.fetch_add(1, Ordering::Relaxed));
+            if MOUNTED.load(Ordering::Relaxed) {
+                let path = cluster.dir().join("files").join(node).join(path);
+                return Box::new(move || touch(&path)) as Box<dyn FnOnce() -> bool + Send>;
+            }
             let mut put = cluster.command(&["files", "--node", node, "put", "-", &path]);
             put.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
             Box::new(move || put.status().is_ok_and(|status| status.success()))
-                as Box<dyn FnOnce() -> bool + Send>
         })),
     };
 

@@ -1,7 +1,7 @@
 //! What an operator does to Galera and Redis, and what Plait then says.
 
 use super::{WAIT_MAX, shows, start, value};
-use crate::readings::{begin_load, doctors_complaint, end_load, follow, list};
+use crate::readings::{begin_load, doctors_complaint, end_load, follow, is_named_and_mended, list};
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 
@@ -10,6 +10,7 @@ use plait_tests::wait;
 fn each_incident_of_an_operator_is_diagnosed() {
     let Some(cluster) = start("real-operator", &[]) else { return };
     servers_that_refuse_or_hold_their_clients_are_not_called_available(&cluster);
+    settings_that_refuse_ordinary_clients_are_named(&cluster);
     a_split_brain_is_named_and_so_are_the_rows_that_it_leaves(&cluster);
     a_long_script_is_named_as_the_cause(&cluster);
     a_long_write_set_is_named_as_the_cause(&cluster);
@@ -21,6 +22,34 @@ fn explained(cluster: &Cluster, text: &str) -> String {
             cluster.plait(&["explain", "-n", "20"]).ok().out.split_whitespace().collect::<Vec<_>>().join(" ");
         if told.contains(text) { Ok(told) } else { Err(told) }
     })
+}
+
+fn settings_that_refuse_ordinary_clients_are_named(cluster: &Cluster) {
+    let status = cluster.status();
+    let beside_door = if status["front_door"]["main"] == "n3" { "n2" } else { "n3" };
+    for setting in ["read_only = ON", "wsrep_reject_queries = ALL"] {
+        is_named_and_mended(
+            cluster,
+            &format!("plait sql {beside_door} -e 'SET GLOBAL {setting}'"),
+            "impaired",
+            setting,
+        );
+    }
+    let drop = "plait sql -e 'DROP DATABASE shop' && plait wait --for equal";
+    is_named_and_mended(cluster, drop, "down", "'shop' does not exist");
+
+    let local = |change: &str| format!("plait sql n2 -e 'SET wsrep_on = OFF; ALTER TABLE u {change}'");
+    cluster.shell(&format!("plait sql n2 -e 'CREATE TABLE u (e INT)' && {}", local("ADD UNIQUE (e)"))).ok();
+    assert!(cluster.plait(&["wait", "--for", "equal"]).refused(1).err.contains("shop.u"));
+    cluster.shell(&format!("{} && plait wait --for equal", local("DROP KEY e"))).ok();
+
+    let is_primary = |node: &&str| status["real"][1]["nodes"][*node]["is_primary"] == true;
+    let primary = ["n1", "n2", "n3"].into_iter().find(is_primary).expect("Redis has a primary");
+    cluster.shell("plait kill n1/sentinel n2/sentinel n3/sentinel").ok();
+    assert!(cluster.status()["real"][1]["sentence"].to_string().contains("2 replicas"));
+    cluster.plait(&["kill", &format!("{primary}/redis")]).ok();
+    assert!(cluster.status()["next"][0].to_string().contains("lose the keys"));
+    assert!(cluster.shell("plait up && plait wait").ok().err.contains("lose the keys"));
 }
 
 /// Leaves n3 with a row of its own, and the others with another one.
@@ -159,6 +188,21 @@ fn productions_own_files_start_and_their_promises_are_told() {
         last_start.split_once("PRIMARY -> JOINER").is_some_and(|(before, _)| !before.contains("memb_num = 3"))
     };
     assert_eq!([1, 2, 3].into_iter().filter(has_joined_alone).count(), 1);
+}
+
+#[test]
+fn the_probe_commits_on_all_nodes_under_other_defaults() {
+    let files = Cluster::new("real-defaults-files");
+    let my_cnf = files.home.join("my.cnf");
+    std::fs::write(&my_cnf, "[mysqld]\nwsrep_OSU_method=RSU\nautocommit=0\nsql_safe_updates=1\n")
+        .expect("a file");
+    let Some(cluster) = start("real-defaults", &["--my-cnf", &my_cnf.display().to_string()]) else { return };
+
+    cluster.shell("plait wait && plait wait --for equal").ok();
+    assert_eq!(cluster.status()["level"], "good");
+    for node in ["n1", "n2", "n3"] {
+        assert_eq!(value(&cluster, node, "SELECT COUNT(*) FROM mysql.plait_probe"), 3);
+    }
 }
 
 fn says(cluster: &Cluster, texts: &[&str]) {

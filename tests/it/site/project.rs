@@ -446,6 +446,22 @@ fn failed_hooks_and_the_way_back(project: &Project) {
     assert!(project.sql("staging", "SELECT * FROM later").err.contains("doesn't exist"));
 }
 
+fn a_release_that_answers_500_stops_at_its_environment(project: &Project) {
+    project.write("pub/index.php", "<?php undefined();");
+    stage(project, 8);
+    assert!(project.plait("deploy staging").refused(1).err.contains("status 500"));
+
+    assert_eq!(project.on("staging", "site status --json").ok().json()["serves"], false);
+    assert!(project.on("staging", "doctor").out.contains("home page has the status 500"));
+    assert_eq!(project.view("staging")["failed"], true);
+    project.refuses("environment promote staging", "has failed", "--allow-failed");
+    project.plait("environment promote staging --allow-failed").ok();
+
+    project.plait("deploy staging --rollback").ok();
+    assert_eq!(project.view("staging")["failed"], false);
+    assert_eq!(project.on("staging", "site status --json").ok().json()["serves"], true);
+}
+
 #[test]
 fn a_deploy_meets_a_failure_in_each_phase() {
     let project = Project::new();
@@ -454,6 +470,7 @@ fn a_deploy_meets_a_failure_in_each_phase() {
         a_node_dies_in_each_phase(&project);
         a_killed_command_leaves_no_hook_and_holds_no_request(&project);
         failed_hooks_and_the_way_back(&project);
+        a_release_that_answers_500_stops_at_its_environment(&project);
     }
 }
 

@@ -79,6 +79,13 @@ pub fn read<T: DeserializeOwned>(object: &Value) -> Result<T, String> {
     Err(wrong(name, &Value::Null, &allowed(name, &error)))
 }
 
+/// The fields of an object that `T` does not read.
+pub(super) fn ignored<T: DeserializeOwned>(object: &Value) -> Vec<&String> {
+    let Value::Object(fields) = object else { return Vec::new() };
+    // No field takes this value.
+    fields.keys().filter(|name| error_of_field::<T>(fields, name, &json!(0.5)).is_none()).collect()
+}
+
 fn missing(error: &str) -> Option<&str> {
     error.strip_prefix("missing field `")?.strip_suffix('`')
 }

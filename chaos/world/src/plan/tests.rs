@@ -211,3 +211,15 @@ fn a_hyphen_and_an_underscore_in_a_kind_are_the_same() {
     assert_eq!(kind(r#""kind": "power_off", "node": 2, "point": "send""#), all);
     assert_eq!(kind(r#""kind": "power-off", "node": 2, "point": "send""#), FaultKind::Crash { node: 2 });
 }
+
+#[test]
+fn a_field_that_a_fault_does_not_have_is_named() {
+    let misspelt =
+        r#"{ "faults": [{ "kind": "power-off", "nodes": ["n1"], "at_ms": 2000, "until_ms": 4000 }] }"#;
+    assert!(Plan::parse(misspelt).is_ok() && Plan::warnings(misspelt).concat().contains("`nodes`"));
+    assert_eq!(Plan::warnings(&misspelt.replace(r#""nodes": ["n1"]"#, r#""node": "n1""#)), [""; 0]);
+
+    for seed in 0..100 {
+        assert_eq!(Plan::warnings(&draw(seed, "swarm-std").expect("a profile").json()), [""; 0]);
+    }
+}

@@ -81,6 +81,28 @@ fn complete_faults(list: &mut Value, is_single: bool) -> Result<u64, BadPlan> {
     Ok(end_ms)
 }
 
+impl Plan {
+    /// One sentence for each field that a fault of this plan has, and that its kind does not know.
+    pub fn warnings(text: &str) -> Vec<String> {
+        let mut given: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default();
+        integers(&mut given);
+        let Some(list) = given.get_mut("faults") else { return Vec::new() };
+        fields::number_nodes(list);
+
+        let mut warnings = Vec::new();
+        for (at, fault) in names::translate(list.as_array().cloned().unwrap_or_default()).unwrap_or_default()
+        {
+            for name in fields::ignored::<super::FaultKind>(&fault) {
+                if !["id", "at_ms", "until_ms"].contains(&name.as_str()) {
+                    let why = format!("this kind has no field `{name}`, so it is ignored");
+                    warnings.push(BadPlan::in_entry("faults", at, &why).0);
+                }
+            }
+        }
+        warnings
+    }
+}
+
 fn check_part<T: DeserializeOwned>(plan: &Value, name: &str) -> Result<(), BadPlan> {
     fields::read::<T>(&plan[name]).map(drop).map_err(|why| BadPlan(format!("`{name}`: {why}")))
 }

@@ -1,4 +1,5 @@
 //! Filling workload: clients on all nodes insert large rows until the store's memory is full, and delete some.
+//! Now and then they add a column with a long default, or drop it.
 //!
 //! It checks the invariant `memory`: the rows that are certainly there never outweigh the limit, and no delete is refused
 //! for want of memory. That must hold because the log decides each write against one limit, which the nodes have agreed
@@ -9,6 +10,7 @@ use std::collections::BTreeSet;
 
 const TABLE: &str = "filling";
 const ROW_BYTES: usize = 4000;
+const DEFAULT_BYTES: usize = 500;
 /// The limit in the profile `memory`. Five rows fit.
 pub const MEMORY_BYTES: u64 = 23_900;
 /// The nodes have agreed on the limit by this time, and no fault has begun.
@@ -27,6 +29,8 @@ pub struct Filling {
 pub enum Op {
     Look,
     Insert(i64),
+    AddColumn,
+    DropColumn,
     Delete { id: i64, is_there: bool },
 }
 
@@ -63,6 +67,7 @@ impl Workload for Filling {
                 Some(id) => Op::Delete { id, is_there: false },
                 None => self.there.pop_first().map_or(Op::Look, |id| Op::Delete { id, is_there: true }),
             },
+            1 if draws.below(8) == 0 => *draws.pick(&[Op::AddColumn, Op::DropColumn]),
             _ => Op::Insert(at.op as i64),
         };
         let writes = if matches!(op, Op::Look) { Writes::Nothing } else { Writes::Alone };
@@ -72,21 +77,30 @@ impl Workload for Filling {
     fn run(&mut self, op: &mut Op, _stage: u32, _last: &[StepResult], _run: &mut Run) -> Next {
         Next::Text(match op {
             Op::Look => format!("SELECT COUNT(*) FROM {TABLE}"),
-            Op::Insert(id) => format!("INSERT INTO {TABLE} VALUES ({id}, REPEAT('x', {ROW_BYTES}))"),
+            Op::Insert(id) => {
+                format!("INSERT INTO {TABLE} (id, body) VALUES ({id}, REPEAT('x', {ROW_BYTES}))")
+            }
+            Op::AddColumn => {
+                let default = "d".repeat(DEFAULT_BYTES);
+                format!(
+                    "ALTER TABLE {TABLE} ADD IF NOT EXISTS note VARCHAR({DEFAULT_BYTES}) DEFAULT '{default}'"
+                )
+            }
+            Op::DropColumn => format!("ALTER TABLE {TABLE} DROP IF EXISTS note"),
             Op::Delete { id, .. } => format!("DELETE FROM {TABLE} WHERE id = {id}"),
         })
     }
 
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
         match (end.error.is_some_and(|error| error.code().0 == plait_sql::memory::FULL), op) {
-            (true, Op::Insert(_)) => {}
+            (true, Op::Insert(_) | Op::AddColumn) => {}
             (true, _) => {
                 judge.broken("memory", format!("transaction {} adds nothing, and was refused", end.at.op))
             }
             (false, _) => defect(end, judge),
         }
         match (op, end.outcome) {
-            (Op::Look, _) => {}
+            (Op::Look | Op::AddColumn | Op::DropColumn, _) => {}
             (Op::Insert(id), Outcome::Yes) | (Op::Delete { id, is_there: true }, Outcome::No) => {
                 _ = self.there.insert(id)
             }

@@ -174,7 +174,7 @@ async fn make(ctx: &Ctx, repository: &Repository, prunes: bool) -> Res<()> {
     ctx.say.result("backup-create", json!(created), || {
         let (bytes, added) = (text::bytes(created.bytes), text::bytes(created.added_bytes));
         let notes: String =
-            created.left_out.iter().chain(&created.caveats).map(|it| format!("  {it}\n")).collect();
+            created.left_out.iter().filter(|it| !created.caveats.contains(it)).chain(&created.caveats).map(|it| format!("  {it}\n")).collect();
         let (id, key) = (&created.backup.id, new_key(repository, created.has_new_key));
         format!(
             "The backup {id} is stored: {}.\nIts size is {bytes}; {added} of that were not in earlier backups.\n{}{notes}{key}",
@@ -190,7 +190,7 @@ async fn list(ctx: &Ctx, repository: &Repository) -> Res<()> {
     ctx.say.result("backup-ls", json!({ "backups": all, "repository": address, "key_file": key }), || {
         if all.is_empty() {
             return format!(
-                "The cluster '{}' has no backup. Make one: {}",
+                "The cluster '{}' has no backup in {address}.\nIf its backups are elsewhere, name that repository with --repo. Make one: {}",
                 ctx.place.name,
                 ctx.command("backup create")
             );
@@ -224,10 +224,13 @@ async fn thin_out(ctx: &Ctx, repository: &Repository, dry_run: bool) -> Res<()> 
 
 async fn verify(ctx: &Ctx, repository: &Repository, which: &str) -> Res<ExitCode> {
     let found = restore::verify(repository, which).await?;
-    let (id, valid) = (&found.backup.id, found.differences.is_empty() && found.left_out.is_empty());
+    let (id, valid) = (
+        &found.backup.id,
+        found.differences.is_empty() && found.left_out.iter().all(|it| found.caveats.contains(it)),
+    );
     let document = json!({
         "id": id, "valid": valid, "differences": found.differences, "counts": found.counts,
-        "restore_s": found.took.as_secs_f64(), "left_out": found.left_out,
+        "restore_s": found.took.as_secs_f64(), "left_out": found.left_out, "caveats": found.caveats,
         "real": found.backup.real, "is_one_instant": found.backup.is_one_instant,
     });
     ctx.say.result("backup-verify", document, || {

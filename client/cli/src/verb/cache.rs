@@ -59,6 +59,13 @@ fn parse(mut words: &[String]) -> Res<Request<'_>> {
 
 /// Like [`run`], but names the fault behind a node that does not serve.
 pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
+    if words == ["--reset-login"] {
+        plait_control::service::Services::at(&ctx.place)?.cache.reset_login(&ctx.control()).await?;
+        ctx.say.result("cache", json!({ "answer": "OK" }), || {
+            "The user `default` has all rights and the configured password.".to_owned()
+        });
+        return Ok(());
+    }
     match (run(ctx, words), parse(words)?.node) {
         (Err(fail), Some(slot)) if fail.code == Code::WrongState || fail.why.starts_with("MASTERDOWN") => {
             Err(refusal::explain(&ctx.control(), slot, fail, |other| format!("cache {other}")).await)

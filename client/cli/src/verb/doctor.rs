@@ -7,10 +7,28 @@ use serde_json::json;
 use std::process::ExitCode;
 
 pub async fn run(ctx: &Ctx) -> Res<ExitCode> {
-    let checks = doctor::checks(&ctx.control()).await?;
+    let mut checks = doctor::checks(&ctx.control()).await?;
+    checks.extend(site_check(ctx).await);
     let fit = checks.iter().all(|check| check.mark != Mark::Bad);
     show(ctx, &checks, fit);
     Ok(if fit { ExitCode::SUCCESS } else { ExitCode::from(Code::Unfit as u8) })
+}
+
+/// `None` if the cluster has no site that is up.
+async fn site_check(ctx: &Ctx) -> Option<Check> {
+    let layout = plait_site::layout::Layout::load(&ctx.control()).ok()?;
+    let status = plait_site::status::probed(&ctx.control(), &layout).await.ok().filter(|status| status.up)?;
+    let mark = match (status.whole, status.serves) {
+        (true, _) => Mark::Good,
+        (false, true) => Mark::Warn,
+        (false, false) => Mark::Bad,
+    };
+    Some(Check {
+        mark,
+        name: "site",
+        found: status.sentence,
+        next: (!status.whole).then(|| ctx.command("site status")),
+    })
 }
 
 fn show(ctx: &Ctx, checks: &[Check], fit: bool) {

@@ -64,6 +64,9 @@ enum EnvironmentVerb {
         /// Confirm a changed service
         #[arg(long)]
         confirm_services: bool,
+        /// Promote a commit although its deploy has failed
+        #[arg(long)]
+        allow_failed: bool,
     },
     /// Copy Production's data to Staging, through a backup; Staging's present data is kept aside
     Sync {
@@ -156,8 +159,9 @@ pub async fn run(ctx: &Ctx, args: EnvironmentArgs) -> Res<()> {
             let next = || format!("  next     git switch {}, commit, then plait deploy", quoted(&branch));
             ctx.say.result("environment-branch", json!(done), || deployed(&done) + &next());
         }
-        EnvironmentVerb::Promote { from, to, confirm_services } => {
-            let options = Options { confirms_services: confirm_services, backs_up: false };
+        EnvironmentVerb::Promote { from, to, confirm_services, allow_failed } => {
+            let options =
+                Options { confirms_services: confirm_services, backs_up: false, allows_failed: allow_failed };
             let done = moves::promote(project, from.as_deref(), to.as_deref(), &options).await?;
             ctx.say.result("environment-promote", json!(done), || {
                 let (to, commit) = (done.to, &done.commit);
@@ -189,7 +193,8 @@ pub async fn deploy(ctx: &Ctx, args: DeployArgs) -> Res<()> {
         let done = deploy::roll_back(&environment).await?;
         ctx.say.result("deploy-rollback", json!(done), || rolled_back(&done));
     } else {
-        let options = Options { confirms_services: args.confirm_services, backs_up: args.backup };
+        let options =
+            Options { confirms_services: args.confirm_services, backs_up: args.backup, ..Options::default() };
         let done = deploy::branch(&environment, &options).await?;
         ctx.say.result("deploy", json!(done), || deployed(&done));
     }
@@ -241,7 +246,7 @@ fn table(views: &[View]) -> String {
         }
         vec![
             view.name.clone(),
-            view.state.to_owned(),
+            format!("{}{}", view.state, if view.failed { ", deploy FAILED" } else { "" }),
             release,
             view.cluster.clone(),
             view.url.clone().unwrap_or("-".into()),

@@ -5,6 +5,7 @@ use crate::say;
 use plait_control::cluster::Cluster;
 use plait_control::events;
 use plait_control::fail::Res;
+use plait_control::health::{self, Level};
 use plait_story::{Story, time_of_day};
 use std::time::Duration;
 
@@ -13,6 +14,34 @@ const WIDTH: usize = 88;
 
 /// Shows the newest `faults` faults that began at most `since` ago.
 pub fn run(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
+    show(ctx, since, faults, None)
+}
+
+/// The same, and then the present state, whose cause may have left no event.
+pub async fn run_with_health(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
+    let present = match health::observe(&ctx.control()).await {
+        Ok((_, reading)) => {
+            Present { is_good: reading.level == Level::Good, sentence: reading.sentence, next: reading.next }
+        }
+        Err(fail) => Present { is_good: false, sentence: format!("{}.", fail.what), next: fail.next },
+    };
+    show(ctx, since, faults, Some(present))
+}
+
+struct Present {
+    is_good: bool,
+    sentence: String,
+    next: Vec<String>,
+}
+
+impl Present {
+    fn text(&self) -> String {
+        let next: String = self.next.iter().map(|step| format!("\n  next: {step}")).collect();
+        say::wrap(&format!("Now: {}", self.sentence), WIDTH).trim_end().to_owned() + &next
+    }
+}
+
+fn show(ctx: &Ctx, since: Option<Duration>, faults: usize, present: Option<Present>) -> Res<()> {
     Cluster::load(&ctx.place)?;
     super::attach::note_if_detached(ctx);
     let since_us = since.map_or(0, |since| events::now_us().saturating_sub(since.as_micros() as u64));
@@ -20,16 +49,26 @@ pub fn run(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
     stories.retain(|story| story.from_us >= since_us);
     let older = stories.len().saturating_sub(faults);
     stories.drain(..older);
-    ctx.say.result("explain", serde_json::json!({ "stories": stories, "older": older }), || {
-        if stories.is_empty() && ctx.place.is_attached() {
-            return "The nodes' events show no outage.".to_owned();
-        }
-        if stories.is_empty() {
-            return format!("No fault is recorded. Make one, for example: {}", ctx.command("kill n1"));
-        }
-        let more = (older > 0)
-            .then(|| format!("({older} older faults; show them with -n {})\n", older + stories.len()));
-        more.into_iter().chain(stories.iter().map(|story| text(ctx, story))).collect::<Vec<_>>().join("\n")
+    let now = present.as_ref().map(|it| serde_json::json!({ "sentence": it.sentence, "next": it.next }));
+    ctx.say.result("explain", serde_json::json!({ "stories": stories, "older": older, "now": now }), || {
+        let first = match &present {
+            _ if older > 0 => {
+                Some(format!("({older} older faults; show them with -n {})\n", older + stories.len()))
+            }
+            _ if !stories.is_empty() => None,
+            _ if ctx.place.is_attached() => Some("The nodes' events show no outage.".to_owned()),
+            Some(present) if !present.is_good => {
+                Some("The events show no cause of the present state.".to_owned())
+            }
+            _ => Some(format!("No fault is recorded. Make one, for example: {}", ctx.command("kill n1"))),
+        };
+        let stories = stories.iter().map(|story| text(ctx, story));
+        first
+            .into_iter()
+            .chain(stories)
+            .chain(present.iter().map(Present::text))
+            .collect::<Vec<_>>()
+            .join("\n")
     });
     Ok(())
 }

@@ -241,7 +241,11 @@ fn show(ctx: &Ctx, slot: Slot, answers: &[Answer]) {
         let mut text = String::new();
         for (result, warnings) in &all {
             if result.columns.is_empty() {
-                text.push_str(&format!("ok, {} rows affected", result.affected));
+                text.push_str(&format!(
+                    "ok, {} {} affected",
+                    result.affected,
+                    if result.affected == 1 { "row" } else { "rows" }
+                ));
                 if result.insert_id != 0 {
                     text.push_str(&format!(", first id {}", result.insert_id));
                 }

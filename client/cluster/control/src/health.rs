@@ -9,6 +9,7 @@ mod sentence;
 mod states;
 
 pub use plait_words::notice::Level;
+pub(crate) use probe::missing_database;
 pub use probe::{Attempt, Probe, Probes};
 pub use reading::{Reading, ServiceReading};
 pub use states::{SWEEP, States};

@@ -123,6 +123,17 @@ pub trait Sql: Provider {
 pub trait Cache: Provider {
     /// Makes `wanted` the primary, or any other node if it is `None`.
     async fn fail_over(&self, ctx: &Context, wanted: Option<Slot>) -> Res<Moved>;
+
+    /// Gives the user `default` all rights and the configured password.
+    async fn reset_login(&self, ctx: &Context) -> Res<()>;
+
+    /// The step that lets the login of `plait env` write again.
+    fn login_remedy(&self, ctx: &Context) -> String;
+
+    /// The data that is lost if the servers which don't run are started now, as a sentence.
+    fn loss_at_start(&self, _ctx: &Context, _states: &States) -> Option<String> {
+        None
+    }
 }
 
 /// A way to the shared files.
@@ -196,6 +207,20 @@ fn refill(ctx: &Context, slot: Slot) -> String {
     let steps =
         [format!("stop {slot}"), format!("wipe {slot} --i-accept-data-loss"), format!("start {slot}")];
     steps.map(|step| ctx.command(&step)).join(" && ")
+}
+
+/// The advice that restarts one real server in order.
+pub(crate) fn restart_server(ctx: &Context, service: Service, slot: Slot) -> String {
+    let (unit, warning) = match service {
+        Service::Sql => ("galera", ""),
+        Service::Cache if real::cache_primary(&ctx.place) == slot => {
+            ("redis", ", which loses the keys that it does not save")
+        }
+        Service::Cache => ("redis", ""),
+        Service::Files => ("gluster", ""),
+    };
+    let commands = ["stop", "start"].map(|verb| ctx.command(&format!("{verb} {slot}/{unit}")));
+    format!("restart {} on {slot}{warning}: {}", real::program(service), commands.join(" && "))
 }
 
 /// The node whose value most differs from the others'. Of equally lonely ones, it is the last.

@@ -116,6 +116,7 @@ async fn install(keeper: &Keeper, program: &Path, secret: &str) -> Res<()> {
     let mut command = configured(keeper, &tools::find("mariadb-install-db")?)?;
     command.env("MYSQLD_BOOTSTRAP", program);
     command.args([format!("--datadir={}", new.display()), format!("--extra-file={}", script.display())]);
+    command.args(["--sql-safe-updates=0", "--autocommit=1"]);
     // Without --force, it fails on a machine that can't look its own name up.
     let output =
         command.args(["--force", "--skip-test-db", "--skip-name-resolve", "--wsrep-on=OFF"]).output().await;

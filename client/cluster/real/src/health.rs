@@ -19,6 +19,11 @@ const ASK_MAX: Duration = Duration::from_millis(700);
 /// The fact of GlusterFS that lists the nodes whose bricks a mount reaches.
 pub(crate) const REACHES: &str = "bricks_reached";
 
+/// The fact of GlusterFS that says that a node's own brick has ended.
+pub(crate) const BRICK_ENDED: &str = "brick_ended";
+/// A replica of Redis that has had no link for longer does not get one by itself, in seconds.
+const UNLINKED_S_MAX: u64 = 60;
+
 /// The path at which the keeper of GlusterFS tries a write.
 pub(crate) const TRY_WRITE: &str = "/writez";
 
@@ -57,6 +62,17 @@ impl Health {
     /// True if Galera has put this server out, because it could not apply what the others did.
     pub fn is_inconsistent(&self) -> bool {
         self.fact("wsrep_local_state_comment") == "Inconsistent"
+    }
+
+    pub fn has_lost_its_brick(&self) -> bool {
+        self.facts.contains_key(BRICK_ENDED)
+    }
+
+    /// True if the server does not serve, and shows no sign of starting, joining or catching up.
+    pub fn is_stuck(&self) -> bool {
+        let refuses = ["refuses", "NOAUTH", "NOPERM", "ERR"].iter().any(|word| self.text.starts_with(word));
+        let is_unlinked = self.number("master_link_down_since_seconds") > Some(UNLINKED_S_MAX);
+        !self.serves && (refuses || is_unlinked && self.fact("master_sync_in_progress") == "0")
     }
 
     /// True if Redis is above its `maxmemory`, and may evict nothing.
@@ -214,7 +230,9 @@ impl Report {
             (Service::Files, [], _) => "has no brick that is in step".to_owned(),
             (Service::Cache, _, []) => "has no primary".to_owned(),
             (Service::Cache, _, [primary, ..]) => {
-                let replicas = serving.iter().filter(|it| *it != primary).count() as u64;
+                let is_replica =
+                    |it: &Health| !it.is_primary && (it.serves || it.fact("master_link_status") == "up");
+                let replicas = self.names(is_replica).len() as u64;
                 format!(
                     "has its primary on {primary}, with {}",
                     plait_supervisor::text::counted(replicas, "replica")

@@ -56,3 +56,8 @@ pub fn programs(services: &[Service]) -> String {
     let names = services.iter().map(|service| program(*service)).collect::<Vec<_>>().join(" and ");
     names.replacen(" and ", ", ", services.len().saturating_sub(2))
 }
+
+/// The node whose Redis the Sentinels have chosen as the primary, whether it runs or not.
+pub fn cache_primary(place: &plait_supervisor::home::Place) -> plait_supervisor::slot::Slot {
+    redis::config::Chosen::now(place).primary
+}

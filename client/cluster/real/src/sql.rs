@@ -10,6 +10,7 @@ use tokio::time::timeout;
 const PASSING: [u16; 4] = [1020, 1047, 1205, 1213];
 /// The error of a commit whose outcome the server does not know.
 pub const OUTCOME_UNKNOWN: u16 = 1180;
+pub const UNKNOWN_DATABASE: u32 = 1049;
 
 pub struct Session {
     /// `None` after a statement without an answer.

@@ -94,8 +94,10 @@ impl Cluster {
             Fail::usage("the cluster's configuration can't be used", why)
                 .next("correct that line, then `plait config check`")
         };
-        let table: toml::Table =
-            text.parse().map_err(|e: toml::de::Error| wrong(e.to_string().trim().to_owned()))?;
+        let table: toml::Table = text.parse().map_err(|e: toml::de::Error| {
+            let (_, line) = crate::text::line_at(text, e.span().map_or(0, |span| span.start));
+            wrong(crate::text::toml_error(e.to_string().trim(), line))
+        })?;
         let mut flat = BTreeMap::new();
         flatten("", table, &mut flat);
         match flat.remove("format") {
@@ -148,6 +150,29 @@ impl Cluster {
 
     pub fn text(&self) -> &str {
         &self.text
+    }
+
+    /// One sentence for each setting that the file has twice, in different spellings and with different values.
+    pub fn conflicts(&self) -> Vec<String> {
+        let (document, mut found) =
+            (toml_edit::Document::parse(&self.text).expect("a loaded cluster is TOML"), BTreeMap::new());
+        spellings("", document.as_table(), &mut found);
+
+        let differ = |values: &[&toml_edit::Value]| {
+            let read = |value: &toml_edit::Value| self.text[value.span()?].parse::<toml::Value>().ok();
+            values.iter().any(|value| read(value) != read(values[0]))
+        };
+        let line = |value: &&toml_edit::Value| {
+            crate::text::line_at(&self.text, value.span().unwrap_or_default().start).0.to_string()
+        };
+        let sentence = |(key, values): (&String, &Vec<_>)| {
+            let lines = values.iter().map(line).collect::<Vec<_>>().join(" and ");
+            Some(format!(
+                "cluster.toml sets `{key}` in the lines {lines}, and only {} counts",
+                self.rest.get(key)?
+            ))
+        };
+        found.iter().filter(|(_, values)| differ(values)).filter_map(sentence).collect()
     }
 
     pub fn block(&self) -> Block {
@@ -279,6 +304,20 @@ pub fn need_three(place: &Place, needs: &str) -> Res<()> {
     }
     Err(Fail::state(format!("the cluster '{}' has only n1", place.name), needs)
         .next("use a cluster of three: plait up --name NAME"))
+}
+
+/// Lists the values that each dotted key has, whether it is written in quotes or in tables.
+fn spellings<'a>(
+    prefix: &str,
+    table: &'a dyn toml_edit::TableLike,
+    found: &mut BTreeMap<String, Vec<&'a toml_edit::Value>>,
+) {
+    for (name, item) in table.iter() {
+        match item.as_table_like() {
+            Some(inner) => spellings(&format!("{prefix}{name}."), inner, found),
+            None => found.entry(format!("{prefix}{name}")).or_default().extend(item.as_value()),
+        }
+    }
 }
 
 /// Finds the value of a dotted key, whether it is written in quotes or in tables.

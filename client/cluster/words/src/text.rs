@@ -78,6 +78,26 @@ pub fn decode(bytes: &[u8]) -> Result<String, usize> {
     Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
 }
 
+/// Rewords the error of a TOML file in which `line` is at fault.
+pub fn toml_error(message: &str, line: &str) -> String {
+    let is_invisible = |c: &char| !c.is_ascii() && c.is_whitespace() || matches!(c, '\u{200b}' | '\u{feff}');
+    if let Some(blank) = line.chars().find(is_invisible) {
+        return format!(
+            "{message}; the line has U+{:04X}, a no-break or other special space: use a plain one",
+            u32::from(blank)
+        );
+    }
+    ["usize", "u64", "u32", "u16", "u8", "i64"].iter().fold(message.to_owned(), |message, name| {
+        message.replace(&format!("expected {name}"), "expected a whole number without quotes")
+    })
+}
+
+/// The line that has this byte, and its number.
+pub fn line_at(text: &str, byte: usize) -> (usize, &str) {
+    let before = text.bytes().take(byte).filter(|byte| *byte == b'\n').count();
+    (before + 1, text.lines().nth(before).unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

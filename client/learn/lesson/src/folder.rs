@@ -136,8 +136,10 @@ pub fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab>
             why,
         )
     };
-    let plan: Plan =
-        toml::from_str(&source).map_err(|e| at(e.span().map_or(0, |span| span.start), e.message()))?;
+    let plan: Plan = toml::from_str(&source).map_err(|e| {
+        let byte = e.span().map_or(0, |span| span.start);
+        at(byte, &plait_words::text::toml_error(e.message(), plait_words::text::line_at(&source, byte).1))
+    })?;
     rules::check(&plan).map_err(|(byte, why)| at(byte, &why))?;
     Ok(Lab {
         id: id.to_owned(),

@@ -64,6 +64,8 @@ pub struct Verified {
     pub differences: Vec<String>,
     /// See [`Restored::left_out`].
     pub left_out: Vec<String>,
+    /// The details that the backup was known to lack when it was made, and that break nothing.
+    pub caveats: Vec<String>,
     /// The time until the restored cluster served.
     pub took: Duration,
 }
@@ -361,5 +363,15 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
         Record { restore_ms: Some(took.as_millis() as u64), ..Record::load(place, &cluster.id)? }
             .save(place)?;
     }
-    Ok(Verified { backup, counts, differences: differences.map(str::to_owned).collect(), left_out, took })
+    let manifest = std::fs::read(contents.join("backup.json")).ok();
+    let manifest: Value = manifest.and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default();
+    let caveats = serde_json::from_value(manifest["caveats"].clone()).unwrap_or_default();
+    Ok(Verified {
+        backup,
+        counts,
+        caveats,
+        differences: differences.map(str::to_owned).collect(),
+        left_out,
+        took,
+    })
 }

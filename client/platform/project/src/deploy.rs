@@ -21,6 +21,7 @@ use plait_site::description::{Application, Site, Source};
 use plait_site::release::{self, Switch};
 use plait_site::web;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -32,6 +33,8 @@ pub struct Options {
     pub confirms_services: bool,
     /// Makes a backup before the deploy even where backups are on request.
     pub backs_up: bool,
+    /// Promotes a commit whose deploy has failed.
+    pub allows_failed: bool,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -75,6 +78,9 @@ struct Record {
     unfinished: Option<Attempt>,
     /// The site before the last switch, and the deploy that replaced it.
     previous: Option<(Site, Attempt)>,
+    /// The commits whose last deploy has begun to change the environment, and has not ended with a page that works.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    failed: BTreeSet<String>,
 }
 
 impl Stored for Record {
@@ -103,6 +109,10 @@ impl Record {
 
 pub(crate) fn unfinished(place: &Place) -> Res<Option<String>> {
     Ok(Record::of(place)?.unfinished.map(|attempt| attempt.commit))
+}
+
+pub(crate) fn has_failed(place: &Place, commit: &str) -> Res<bool> {
+    Ok(Record::of(place)?.failed.contains(commit))
 }
 
 /// Lets the release from before a switch serve again.
@@ -157,7 +167,7 @@ fn check_services(
     let Some(old) = old.filter(|_| environment.tier.confirms_services && !options.confirms_services) else {
         return Ok(());
     };
-    let names: std::collections::BTreeSet<&String> = old.services.keys().chain(new.services.keys()).collect();
+    let names: BTreeSet<&String> = old.services.keys().chain(new.services.keys()).collect();
     let change = |name: &String| match (old.services.get(name), new.services.get(name)) {
         (Some(before), Some(after)) => (before != after).then(|| format!("{name} is changed")),
         (before, _) => Some(format!("{name} is {}", if before.is_some() { "removed" } else { "new" })),
@@ -377,15 +387,17 @@ pub(crate) async fn install(
     })?;
     let was_serving = old.is_some() && !plait_control::supervise::plan::read(place).is_empty();
 
-    let (attempt, previous) =
-        (Attempt { commit: commit.clone(), backup: backup.clone() }, Record::of(place)?.previous);
+    let attempt = Attempt { commit: commit.clone(), backup: backup.clone() };
+    let Record { previous, mut failed, .. } = Record::of(place)?;
+    failed.insert(commit.clone());
     // The same release again leaves the way back as it was.
     let replaced = old.clone().filter(|old| old.cloud().is_some_and(|cloud| cloud.tree != files.cloud.tree));
-    let record = Record {
+    let mut record = Record {
+        failed: failed.clone(),
         unfinished: None,
         previous: replaced.map(|old| (old, attempt.clone())).or(previous.clone()),
     };
-    let back = GoBack { site: old, record: Record { unfinished: Some(attempt), previous } };
+    let back = GoBack { site: old, record: Record { unfinished: Some(attempt), previous, failed } };
     let failed = |fail: Fail, way: &str| {
         event(place, "deploy_failed", commit, Some(("why", fail.what.clone())));
         let way = back.site.as_ref().map(|_| format!("{way}: plait deploy {name} --rollback"));
@@ -403,7 +415,10 @@ pub(crate) async fn install(
     let (hook_node, held) = switched.map_err(|fail| failed(fail, "see the way back"))?;
     event(place, "deployed", commit, Some(("held", plait_control::text::span(held))));
 
-    let afterwards = afterwards(run, &switch, &files).await;
+    let afterwards = afterwards(run, &switch, &files).await.and_then(|()| {
+        record.failed.remove(commit);
+        record.store(place)
+    });
     let (url, tidied) = (switch.layout().url(), switch.tidy());
     drop(switch);
     let rest = async {
@@ -464,7 +479,11 @@ async fn go_to_previous(
     }
     let commit = cloud.commit.clone();
     environment.start_cluster(run).await?;
-    let after = Record { unfinished: None, previous: record.previous.clone().filter(|_| !has_switched) };
+    let after = Record {
+        unfinished: None,
+        previous: record.previous.clone().filter(|_| !has_switched),
+        failed: record.failed.clone(),
+    };
     let back = GoBack { site: Some(present), record };
     held(run, &prepare(run, site).await?, &back, &after, async { Ok(()) }).await?;
     event(&ctx.place, "rolled_back", &commit, None);

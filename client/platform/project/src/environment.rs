@@ -71,6 +71,8 @@ pub struct View {
     pub tip: Option<String>,
     pub url: Option<String>,
     pub console: Option<String>,
+    /// True if the last deploy of that commit has not succeeded.
+    pub failed: bool,
     /// The commit of a deploy that is running, has failed or was killed.
     pub unfinished: Option<String>,
     /// The reason why that is not known.
@@ -283,6 +285,8 @@ impl Environment<'_> {
             console: console.map(|(cluster, token)| {
                 format!("http://127.0.0.1:{}/?token={token}", cluster.block().console())
             }),
+            failed: !plait_control::operation::journal::is_busy(place)
+                && self.commit().is_some_and(|commit| deploy::has_failed(place, &commit).unwrap_or_default()),
             unfinished: unfinished.clone().unwrap_or_default(),
             damage: unfinished.err(),
         }

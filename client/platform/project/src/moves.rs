@@ -100,6 +100,14 @@ pub async fn promote(
         return Err(rules::refusal(format!("{commit:.7} is not promoted"), rule)
             .next(format!("deploy it there first: plait deploy {from}")));
     }
+    if !options.allows_failed && deploy::has_failed(&source.ctx.place, &commit)? {
+        return Err(rules::refusal(
+            format!("{commit:.7} is not promoted"),
+            format!("its deploy to {from} has failed"),
+        )
+        .next(format!("correct it, and deploy again: plait deploy {from}"))
+        .next("promote it all the same: add --allow-failed"));
+    }
     let check = async { project.git.may_advance(to, &from, &commit) };
     let deployed = operation::run(&target.ctx, deploy::title(&target), check, async |run, ()| {
         match target.ctx.place.exists() {

@@ -17,6 +17,8 @@ use crate::{cron, preset};
 use plait_control::context::Context;
 use plait_control::events;
 use plait_control::fail::{Fail, Res};
+use plait_control::health::SWEEP;
+use plait_control::operation::journal;
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::talk::{self, NodeState, UnitView};
@@ -26,6 +28,8 @@ use std::time::Duration;
 
 /// Longest wait for a program that may be frozen.
 const ASK_MAX: Duration = Duration::from_millis(300);
+/// Longest wait for the home page, at a timing scale of 1.
+const PAGE_MAX: Duration = Duration::from_secs(15);
 const WHOLE_MAX: Duration = Duration::from_secs(120);
 /// The levels with their roles, in the order in which a request passes them.
 const LEVELS: [(&str, &[Role]); 12] = [
@@ -214,6 +218,27 @@ pub async fn status(ctx: &Context, layout: &Layout) -> Res<Status> {
         web_nodes: WebNode::first(layout.site.web).map(|name| Web { name, node: name.node() }).collect(),
         units,
     })
+}
+
+/// Like [`status`], but the site serves only if a visitor gets its home page from the application.
+pub async fn probed(ctx: &Context, layout: &Layout) -> Res<Status> {
+    let status = status(ctx, layout).await?;
+    // A sweep would take the request for one of its own.
+    if !status.serves || journal::is_running(&ctx.place, SWEEP) {
+        return Ok(status);
+    }
+
+    let why = match crate::visitors::home_page()
+        .send(layout.front(), ctx.patience(layout.scaled(PAGE_MAX)))
+        .await
+    {
+        Ok(page) if page.status < 500 => return Ok(status),
+        Ok(page) => format!("has the status {}", page.status),
+        Err(why) => format!("fails: {why}"),
+    };
+    let (logs, cluster) = (ctx.command("site logs"), ctx.command("status"));
+    let sentence = format!("The site does not serve: its home page {why}. See `{logs}` and `{cluster}`.");
+    Ok(Status { serves: false, whole: false, sentence, ..status })
 }
 
 /// A unit that is not healthy, and can become so by itself. A machine gets no requests while one of its units is down.

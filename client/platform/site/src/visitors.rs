@@ -13,6 +13,11 @@ use tokio::time::MissedTickBehavior;
 const VISIT_EVERY: Duration = Duration::from_millis(100);
 const PAGE_MAX: Duration = Duration::from_secs(10);
 
+/// The CDN has no copy of a page with a new query, so this request reaches the application.
+pub(crate) fn home_page() -> Request {
+    Request::get(&format!("/?plait={}", now_us()))
+}
+
 /// The pages that were answered, or given up.
 #[derive(Debug, Default)]
 pub struct Visits {
@@ -39,8 +44,7 @@ impl Visits {
             }
             front = front.or_else(|| Layout::load(ctx).ok().map(|layout| layout.front()));
             if let Some(front) = front {
-                // The CDN has no copy of a page with a new query, so each visit reaches the application.
-                let request = Request::get(&format!("/?plait={}", now_us()));
+                let request = home_page();
                 under_way.spawn(async move {
                     request.send(front, PAGE_MAX).await.is_ok_and(|page| page.status < 400)
                 });

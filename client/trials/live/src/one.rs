@@ -162,9 +162,9 @@ impl One<'_> {
         let (trial, began_s) = (self.begin().await?, events::now_us() / 1_000_000);
         let nemesis = schedule::run(&trial, &mut strikes, !matches!(options.faults, Faults::Plan(_)));
         let text = format!(
-            "{} requests a second from {} clients for {}",
+            "{} requests a second from {} for {}",
             options.rate,
-            options.clients,
+            text::counted(options.clients as u64, "client"),
             text::span(span)
         );
         trial.run_for(text, span, async { tokio::join!(load.run(&trial, &|_| {}), nemesis) }).await;

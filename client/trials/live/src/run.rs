@@ -142,7 +142,7 @@ pub async fn run(ctx: &Context, options: &Options) -> Res<Vec<Judged>> {
     for load in &loads {
         reach(options, load).await?;
     }
-    let (plan, plan_span) = read_plan(&options.faults)?;
+    let (plan, plan_span) = read_plan(ctx, &options.faults)?;
     let span = options.span.or(plan_span).unwrap_or(SPAN) / loads.len() as u32;
     ctx.cancelled_by_signals(async {
         let mut all = Vec::new();
@@ -158,7 +158,7 @@ pub async fn run(ctx: &Context, options: &Options) -> Res<Vec<Judged>> {
     .await
 }
 
-fn read_plan(faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<Duration>)> {
+fn read_plan(ctx: &Context, faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<Duration>)> {
     let Faults::Plan(file) = faults else { return Ok((None, None)) };
     let name = file.display().to_string();
     let unreadable = |why: String| Fail::usage(format!("{name} can't be read"), why).next("name a plan.json");
@@ -167,5 +167,8 @@ fn read_plan(faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<Duration>)> {
         .map_err(|line| unreadable(format!("line {line} is not UTF-8")))?;
 
     let (faults, span_ms) = fault::read(&text, &name)?;
+    plait_world::plan::Plan::warnings(&text)
+        .iter()
+        .for_each(|warning| ctx.note(&format!("{name}: {warning}")));
     Ok((Some(faults), Some(Duration::from_millis(span_ms.max(1)))))
 }

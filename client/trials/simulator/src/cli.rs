@@ -416,6 +416,7 @@ pub fn read_plan(file: &std::path::Path) -> Result<Plan, Usage> {
         .map_err(|line| Usage(format!("{}: line {line} is not UTF-8", file.display())))?;
 
     let plan = Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
+    Plan::warnings(&text).iter().for_each(|warning| eprintln!("! {}: {warning}", file.display()));
     plait_play::replay::check(&plan)
         .map_err(|fail| Usage(format!("{}: {}: {}", file.display(), fail.what, fail.why)))?;
     Ok(plan)

@@ -8,7 +8,6 @@ use crate::command::{Cx, Row, flag::*, row};
 use crate::fail::{Done, Fail, NOT_AN_INTEGER};
 use crate::lua::{Run, sha1_hex};
 use crate::server::Role;
-use crate::server::Server;
 use crate::server::scripts::{self, Declared, NO_SCRIPT as UNKNOWN, keys_and_args};
 use crate::table::help;
 use crate::value::Blob;
@@ -121,10 +120,7 @@ fn load(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let is_replica = cx.role == Role::Replica;
     let setting = [scripts::PREFIX, name.as_bytes()].concat();
     // As in Redis, `maxmemory` refuses no script. The node's budget does.
-    let has_room = Server::used_memory(cx.cache) / 9 * 8 <= cx.server.budget.cache_bytes_max();
-    if !has_room && cx.server.is_full && cx.cache.keyspace().setting(&setting).is_none() {
-        return Err(cx.server.no_memory("The script", "Run SCRIPT FLUSH"));
-    }
+    cx.server.admit_growth(cx.cache, || cx.cache.keyspace().setting(&setting).is_none())?;
     cx.server.scripts.compile(&name, &args[2], is_replica)?;
     if !is_replica && cx.cache.keyspace().setting(&setting).is_none() {
         cx.write_setting(&setting, Some(&args[2]));

@@ -234,6 +234,9 @@ fn xreadgroup(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
         };
         streams.push((key, after));
     }
+    let deliveries = streams.iter().map(|(key, after)| deliveries(cx, key, &read, *after)).sum();
+    cx.server.admit_deliveries(deliveries)?;
+
     let (mut found, mut len) = (Reply::new(out.three), 0);
     for (key, after) in streams {
         let has_answer = match after {
@@ -267,6 +270,17 @@ fn check_group(cx: &mut Cx, key: &[u8], read: &Read) -> Done {
         _ if has_waited => Err(Fail::new("UNBLOCKED the stream key no longer exists")),
         Ok(_) => Err(no_key_or_group(key, name, " in XREADGROUP with GROUP option")),
         Err(wrong_type) => Err(wrong_type),
+    }
+}
+
+/// The most pending entries that reading this stream adds or changes.
+fn deliveries(cx: &mut Cx, key: &[u8], read: &Read, after: Option<Id>) -> usize {
+    let (name, consumer) = read.group.expect("XREADGROUP has a group");
+    let (stream, group) = group(cx, key, name).expect("it was checked");
+    match after {
+        None if read.no_ack => 0,
+        None => stream.entries.after(group.last).take(read.count).count(),
+        Some(_) => group.consumers().get(consumer).map_or(0, |own| own.pending.len().min(read.count)),
     }
 }
 

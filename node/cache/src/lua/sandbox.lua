@@ -171,10 +171,13 @@ local script_env = strict(copy(safe, {
     replicate_commands = function() return true end,
   })),
 }))
+-- Valkey has the library under both names.
+rawset(script_env, 'server', script_env.redis)
 script_env._G = script_env
 protect(script_env)
 
 local function_globals = strict(copy(safe, {redis = protect(host.redis)}))
+rawset(function_globals, 'server', function_globals.redis)
 function_globals._G = function_globals
 -- Libraries find their globals through this table, because they see other globals while they are loaded.
 local function_meta = {__index = protect(function_globals), __metatable = nothing}
@@ -258,7 +261,8 @@ function registry.register_function(...)
   loading[#loading + 1] = new
 end
 
-local load_globals = protect(strict {redis = protect(strict(registry))})
+local loader = protect(strict(registry))
+local load_globals = protect(strict {redis = loader, server = loader})
 
 -- What the host calls ----------------------------------------------------------------------------------------------
 

@@ -4,7 +4,7 @@
 
 use super::Server;
 use crate::args::{Args, maybe_int};
-use crate::cache::Mark;
+use crate::cache::{Cache, Mark};
 use crate::client::Client;
 use crate::command::{Cx, Row, flag};
 use crate::fail::{Done, Fail};
@@ -17,6 +17,16 @@ const CHANGE_COPIES: u64 = 5;
 const ELEMENT_BYTES: u64 = 48;
 /// The memory of a subscription or a watched key, beside the copies of its name.
 const LISTED_BYTES: u64 = 200;
+/// Commands that Redis allows in a full cache may exceed the share by one such part. So a full queue can still be drained.
+const GRACE_PARTS: u64 = 16;
+
+/// Returns whether a command can make the replicated state larger. Each write can, unless it is listed here.
+pub(super) fn may_grow(row: &Row) -> bool {
+    const REMOVING: &str = "del unlink getdel persist move swapdb flushdb flushall flush delete destroy delconsumer setid \
+        lpop rpop lmpop blpop brpop blmpop lrem ltrim hdel srem spop xack xdel xtrim zrem zremrangebyrank \
+        zremrangebyscore zremrangebylex zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop";
+    row.has(flag::WRITE) && REMOVING.split(' ').all(|name| name != row.name) || row.name == "setuser"
+}
 
 /// The size of the change that a command with these arguments makes, unless it copies other values.
 pub(super) fn change_bytes(args: Args) -> u64 {
@@ -67,6 +77,24 @@ impl Server {
         Err(self.no_memory("The change", "Write less at once"))
     }
 
+    /// Refuses something that `grows` the state, if the keys have outgrown their share or the node's memory is used up.
+    pub(crate) fn admit_growth(&self, cache: &Cache, grows: impl FnOnce() -> bool) -> Done {
+        let is_beyond_share = self.is_full && {
+            let share = self.budget.cache_bytes_max();
+            Server::used_memory(cache) > share.saturating_add(share / GRACE_PARTS)
+        };
+        if (is_beyond_share || self.is_exhausted) && grows() {
+            return Err(self.no_memory("More data", "Delete keys or scripts, acknowledge entries of streams"));
+        }
+        Ok(())
+    }
+
+    /// Refuses to deliver so many entries of streams at once, if that change would be too large.
+    pub(crate) fn admit_deliveries(&self, entries: usize) -> Done {
+        self.admit_change(entries as u64 * 2 * ELEMENT_BYTES)
+            .map_err(|_| self.no_memory("The delivery", "Use a lower COUNT"))
+    }
+
     /// Refuses further subscriptions and watched keys of a client that has too many.
     fn admit_listing(&self, client: &mut Client, args: Args) -> Done {
         if !client.listens() && client.watched.is_empty() {
@@ -95,6 +123,10 @@ impl Cx<'_> {
 
     /// Refuses a command that would take more memory than it may.
     pub(super) fn admit_memory(&mut self, row: &Row, args: Args) -> Done {
+        // EXEC has admitted its commands together, and must not run only some of them.
+        if row.has(flag::WRITE | flag::ADMIN) && self.client.context != crate::users::Context::Transaction {
+            self.server.admit_growth(self.cache, || may_grow(row))?;
+        }
         if !row.has(flag::GROWS | flag::MAY_WRITE) {
             return match row.name {
                 "subscribe" | "psubscribe" | "ssubscribe" | "watch" => {

@@ -32,6 +32,8 @@ const LOAD_PAUSES_MAX: u32 = 500;
 const CHANGES_BYTES_MAX: usize = 256 << 20;
 /// Number of scripts that are kept compiled.
 const COMPILED_MAX: usize = 10_000;
+/// Their texts may have one such part of the budget. Compiled, they take some times as much.
+pub(super) const COMPILED_PARTS: u64 = 128;
 /// Maximum number of `redis.log` lines that are buffered for the host.
 const LOG_LINES_MAX: usize = 1000;
 
@@ -51,6 +53,9 @@ pub(crate) struct Scripts {
     machine: Option<Fragile<Machine>>,
     /// The declared flags of the compiled scripts, by SHA1 sum.
     compiled: BTreeMap<String, Compiled>,
+    /// The size of their texts, and its bound.
+    compiled_bytes: u64,
+    pub(super) compiled_bytes_max: u64,
     pub(super) libraries: super::functions::Libraries,
     waiting: Option<Box<Waiting>>,
     /// The client of the suspended script, if that client has disconnected.
@@ -182,6 +187,7 @@ impl Scripts {
     pub fn forget(&mut self) {
         if !self.compiled.is_empty() {
             self.compiled.clear();
+            self.compiled_bytes = 0;
             self.work(Job::Forget);
         }
     }
@@ -198,13 +204,14 @@ impl Scripts {
             return Ok(known.declared);
         }
         let (declared, length) = declaration(code)?;
-        if self.compiled.len() >= COMPILED_MAX {
+        if self.compiled.len() >= COMPILED_MAX || self.compiled_bytes > self.compiled_bytes_max {
             self.forget();
         }
         let job = Job::Compile { name: name.to_owned(), code: code[length..].into() };
         if let lua::Done::Refused(why) = self.work(job) {
             return Err(Fail::from(format!("ERR Error compiling script (new function): {why}")));
         }
+        self.compiled_bytes += code.len() as u64;
         self.compiled.insert(name.to_owned(), Compiled { declared, is_own });
         Ok(declared)
     }

@@ -34,6 +34,7 @@ impl Server {
         if self.is_full {
             return Err(self.out_of_memory());
         }
+        self.admit_growth(cache, || super::memory::may_grow(row))?;
         let command = args.to_pipeline();
         queued.bytes += COMMAND_BYTES + command.bytes.len();
         if queued.bytes > self.config.queued_bytes_max {

@@ -38,7 +38,7 @@ impl StreamChange {
         match self {
             StreamChange::Entry { parts: Some(parts), .. } => parts.size(),
             StreamChange::Untrim(entries) => entries.size(),
-            StreamChange::Group { group: Some(group), .. } => group.size(),
+            StreamChange::Group { name, group: Some(group) } => name.len() + group.size(),
             StreamChange::InGroup { changes, .. } => changes.iter().map(GroupChange::weight).sum(),
             _ => 0,
         }

@@ -169,6 +169,9 @@ impl Node {
             .find(|(_, entry)| entry.id == id)
             .map(|(place, entry)| (place, entry.to_parts()))?;
         self.bytes.drain(place);
+        if crate::cost::is_sparse(self.bytes.len(), self.bytes.capacity()) {
+            self.bytes.shrink_to_fit();
+        }
         self.len -= 1;
         self.size -= parts.size();
         Some(parts)

@@ -50,9 +50,9 @@ pub enum GroupChange {
 
 /// `GROUP_BYTES`, `CONSUMER_BYTES` and `PENDING_BYTES` are the approximate memory use of a group, a consumer
 /// and a pending entry.
-const GROUP_BYTES: usize = 200;
-const CONSUMER_BYTES: usize = 100;
-const PENDING_BYTES: usize = 100;
+const GROUP_BYTES: usize = 1000;
+const CONSUMER_BYTES: usize = 250;
+const PENDING_BYTES: usize = 128;
 
 impl Group {
     pub fn new(last: Id, read: Option<u64>) -> Group {
@@ -73,7 +73,8 @@ impl Group {
     }
 
     pub fn size(&self) -> usize {
-        GROUP_BYTES + self.consumers.len() * CONSUMER_BYTES + self.pending.len() * PENDING_BYTES
+        let consumers = self.consumers.keys().map(|name| CONSUMER_BYTES + name.len());
+        GROUP_BYTES + consumers.sum::<usize>() + self.pending.len() * PENDING_BYTES
     }
 
     /// Applies a change and appends its inverse to `undo`. The changes in `undo` must be applied in reverse
@@ -179,7 +180,7 @@ impl GroupChange {
     /// Memory that the change adds to a group, in bytes.
     pub(super) fn weight(&self) -> usize {
         match self {
-            GroupChange::Consumer { seen: Some(_), .. } => CONSUMER_BYTES,
+            GroupChange::Consumer { name, seen: Some(_) } => CONSUMER_BYTES + name.len(),
             GroupChange::Pending { pending: Some(_), .. } => PENDING_BYTES,
             _ => 0,
         }

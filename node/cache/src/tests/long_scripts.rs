@@ -128,6 +128,7 @@ fn scripts_cannot_reach_or_change_what_they_share() {
     }
     assert_eq!(run("return {#math, next(getfenv(pcall)) == nil}"), "*2\r\n:0\r\n:1\r\n");
     assert_eq!(run("for name in pairs(redis) do if name == 'call' then return 1 end end"), ":1\r\n");
+    assert_eq!(run("return server.call('PING')"), "+PONG\r\n");
     assert!(run("setfenv(pcall, {})").contains("cannot change environment"));
     for _ in 0..2 {
         assert_eq!(run("local kind = type(redis) setfenv(1, {}) return kind"), "$5\r\ntable\r\n");

@@ -95,6 +95,10 @@ impl Member {
         self.group.peers.iter().filter(|peer| peer.stored == index).filter_map(|peer| peer.refilled).max()
     }
 
+    pub fn has_stored_after(&self, slot: Slot, index: Index) -> bool {
+        self.group.peers[slot.at()].stored > index
+    }
+
     /// Leader: the index of the prepared snapshot, if the member in `slot` needs it and has no later entry yet.
     pub(super) fn snapshot_for(&self, slot: Slot) -> Option<Index> {
         let log = self.group.raw.store();

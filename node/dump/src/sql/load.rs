@@ -241,6 +241,7 @@ pub fn load(
     for password in &manifest.passwords {
         let op = Login::set_hashes(&engine.store, &password.user, &password.host, password.hashes.clone());
         engine.apply(&op.with_context(|| format!("the user {} is missing", password.user))?);
+        engine.store.collect(engine.store.applied(), &mut { u32::MAX });
     }
     let mut rows = 0;
     for info in engine.store.tables(engine.store.applied()).iter().filter(|it| !names::is_hidden(it.name())) {

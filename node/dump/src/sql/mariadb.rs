@@ -50,7 +50,7 @@ impl MariaDb {
         // A user's my.cnf may have other values.
         session.texts(
             "SET NAMES utf8mb4, max_statement_time = 0, net_write_timeout = 3600, sql_quote_show_create = 1, \
-             sql_select_limit = 18446744073709551615, sql_notes = 0, autocommit = 1, wsrep_sync_wait = 1",
+             sql_select_limit = 18446744073709551615, sql_notes = 0, autocommit = 1, wsrep_sync_wait = 1, wsrep_OSU_method = TOI",
         )?;
         Ok(session)
     }

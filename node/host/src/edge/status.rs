@@ -19,14 +19,26 @@ fn peer(peer: &PeerAccount) -> Peer {
 }
 
 fn memory(parts: MemoryStatus, status: &plait_replica::Status) -> Memory {
-    let MemoryStatus { budget, used, is_short, old_versions, sessions, cache_share, files, files_max, log } =
-        parts;
+    let MemoryStatus {
+        budget,
+        used,
+        is_short,
+        old_versions,
+        sessions,
+        cache_share,
+        files,
+        files_max,
+        log,
+        ..
+    } = parts;
     let (rows, cache, cache_max) = (status.memory.bytes, status.cache.bytes, status.cache.bytes_max);
     let other = used.saturating_sub(rows + old_versions + sessions + cache + files + log);
     Memory {
         budget,
         used,
         short: is_short,
+        exhausted: parts.is_exhausted,
+        oldest_reader: parts.oldest_reader,
         rows,
         old_versions,
         sessions,
@@ -43,6 +55,11 @@ fn memory(parts: MemoryStatus, status: &plait_replica::Status) -> Memory {
 pub fn of(account: &Account) -> NodeStatus {
     let (status, unready) = (&account.status, account.unready());
     let plait_replica::Status { counters, cache, files, versions: [agreed, known], .. } = status;
+    // A mount that was detached while files were open has not ended.
+    let mounted = match &account.mounted {
+        Ok(place) if !plait_mount::is_writable(place) => Err(plait_proto::status::MOUNT_LOST.to_owned()),
+        other => other.clone(),
+    };
     let promise = |service: Service| Some(service.promise(account));
     let read = match status.reads {
         plait_replica::Reads::Lease => Reads::Lease,
@@ -125,8 +142,8 @@ pub fn of(account: &Account) -> NodeStatus {
         draining: account.draining,
         uptime_ms: account.uptime_ms,
         requests: account.requests,
-        files_mounted_at: account.mounted.as_ref().ok().map(|place| place.display().to_string()),
-        files_not_mounted_because: account.mounted.as_ref().err().cloned(),
+        files_mounted_at: mounted.as_ref().ok().map(|place| place.display().to_string()),
+        files_not_mounted_because: mounted.err(),
         files_current: Some(files.current),
         files_lost_paths: files.lost.paths.clone(),
         files_disk_full: files.refusal.as_ref().is_some_and(|refusal| refusal.full),

@@ -6,6 +6,7 @@ use crate::locks::OWN_SESSION;
 use crate::node::Replica;
 use plait_base::{Mono, Seqno};
 use plait_sql::Error;
+use std::time::Duration;
 
 impl Client {
     /// True if the session waits for the log. It frees its memory by itself, and an error might be untrue.
@@ -26,6 +27,21 @@ impl Sessions {
             self.revocable().map(|(id, client)| (client.session.memory_bytes(), id)).collect();
         sizes.sort_unstable_by(|a, b| b.cmp(a));
         sizes
+    }
+
+    pub fn memory_bytes(&self) -> u64 {
+        self.clients.values().map(|client| client.session.memory_bytes()).sum()
+    }
+
+    /// The oldest snapshot of a session that could be ended, and that session.
+    pub fn oldest_reader(&self) -> Option<(Seqno, SessionId)> {
+        self.revocable().filter_map(|(id, client)| Some((client.session.snapshot()?, id))).min()
+    }
+
+    /// The number by which KILL knows a session; 0 if its client does not speak MySQL's protocol.
+    pub fn connection(&self, id: SessionId) -> u64 {
+        let process = self.clients.get(&id).and_then(|client| client.session.process(Duration::ZERO, None));
+        process.map_or(0, |process| process.id as u64)
     }
 
     /// The sessions that began by `time`, and read from before `seqno`.

@@ -4,6 +4,7 @@ use crate::ddl::{NAME_CHARS_MAX, changes, create, database, refuse, routine, tri
 use crate::parse::command::Definition;
 use crate::parse::name::TableRef;
 use crate::session::Context;
+use crate::session::memory::admit_growth;
 use crate::session::vars::Vars;
 use plait_store::{Clock, Done, Error, ForeignKey, Op, Store, TableDef, TableInfo, Txn, op, rename};
 use std::collections::BTreeSet;
@@ -41,6 +42,7 @@ impl Alter {
         let planned =
             catch_unwind(AssertUnwindSafe(|| self.operation(&mut Planner { txn, store, vars, ctx })));
         let op = planned.unwrap_or_else(|panic| Err(crate::script::panicked(&*panic)))?;
+        admit_growth(vars.held.budget(), || op.as_ref().is_some_and(|op| store.grows_catalogue(op)))?;
         let def = match &op {
             Some(Op::Create(def) | Op::Alter(op::Alter { def, .. })) => Some(def),
             _ => None,

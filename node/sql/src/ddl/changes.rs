@@ -13,6 +13,7 @@ use crate::parse::alter::{AlterTable, Change, Dropped, Position};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::expression::{mentions, with_names};
 use crate::parse::types::Declared;
+use crate::session::mode::SqlMode;
 use crate::write::stamp;
 use plait_store::convert::implicit_default;
 use plait_store::op::Source;
@@ -51,7 +52,10 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     let Altered { draft, mut cells, .. } = altered;
     let mut def = catalogue::normal(crate::compile_check, &draft.finished(it.vars)?)?;
     recompute(old, &def, &mut cells);
-    if def.auto_increment.is_some() {
+    if let Some(at) = def.auto_increment {
+        def.numbers_zeros = matches!(cells[at], Source::Column(from) if old.auto_increment != Some(from))
+            && !it.vars.mode().has(SqlMode::NO_AUTO_VALUE_ON_ZERO)
+            && it.store.agreed_versions(it.store.applied()).rules > 3;
         def.ids_from = alter.options.ids_from;
         def.restarts_ids = it.store.has_passed_id(info.id, def.ids_from) && def.ids_from > 0;
         // The hidden key of such a table has its numbers from the same counter.

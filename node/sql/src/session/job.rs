@@ -3,6 +3,7 @@
 use crate::contention::replay::{Replay, StatementLog};
 use crate::contention::starving::Starving;
 use crate::ddl::alter::Alter;
+use crate::local::Local;
 use crate::request::PART_RESULTS;
 use crate::script::Script;
 use crate::session::Context;
@@ -10,7 +11,6 @@ use crate::session::action::{Action, Drops};
 use crate::session::sending::{PIECE_BYTES, Sending};
 use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
-use crate::statement::cache::Plans;
 use plait_base::{Mono, Seqno};
 use plait_store::{Error, StepResult, Store, Txn, Verdict};
 
@@ -35,6 +35,8 @@ pub(crate) struct Job {
     pub(crate) interrupted: bool,
     /// The time since which a statement has waited for a lease.
     pub(super) lease_missed: Option<Mono>,
+    /// The time at which its COMMIT first waited for memory.
+    pub(super) lacks_memory_since: Option<plait_base::Mono>,
 }
 
 /// The source of the next action.
@@ -76,6 +78,7 @@ impl Job {
         Job {
             plan,
             results: Vec::new(),
+            lacks_memory_since: None,
             seqno: None,
             depends_on: Seqno::ZERO,
             phase: Phase::Next,
@@ -106,14 +109,14 @@ impl Job {
     pub(super) fn next(
         &mut self,
         vars: &mut Vars,
-        plans: &mut Plans,
+        local: &mut Local,
         ctx: &Context<'_>,
     ) -> Option<Result<Action, Error>> {
         match &mut self.plan {
             Plan::One(action) => action.take().map(Ok),
             Plan::Sql(script) => {
                 vars.last_written = self.seqno.or(vars.last_written);
-                script.next(vars, plans, ctx)
+                script.next(vars, local, ctx)
             }
         }
     }

@@ -6,7 +6,7 @@
 use super::{Flow, Job, Phase, Progress, Session};
 use crate::local::Local;
 use crate::session::work::{WaitsFor, Working};
-use plait_base::Mono;
+use plait_base::{Budget, Mono};
 use plait_store::memory::FULL;
 use plait_store::{Error, Store, Txn};
 use std::ops::ControlFlow;
@@ -21,6 +21,15 @@ const MUCH_BYTES: u64 = 64 << 20;
 const AWAITED_PARTS: u64 = 64;
 /// A statement that waits for memory checks it at this interval.
 const CHECK_EVERY: Duration = Duration::from_millis(20);
+
+/// Refuses a change that `grows` the data while the node's measured memory is nearly used up.
+pub(crate) fn admit_growth(budget: &Budget, grows: impl FnOnce() -> bool) -> Result<(), Error> {
+    if !budget.is_exhausted() || !grows() {
+        return Ok(());
+    }
+    let message = budget.refusal("The store is full: more data", "Delete rows, tables, keys or files");
+    Err(Error::Sql { code: FULL, state: "HY000", message })
+}
 
 impl Session {
     /// The memory that would be freed, or not be needed, if the session ended now.
@@ -46,7 +55,8 @@ impl Session {
         let temporary = self.vars.temporary.memory_bytes();
         let [was_written, was_temporary] = std::mem::replace(&mut self.admitted, [written, temporary]);
 
-        if written > was_written.max(budget.modest_bytes()) {
+        // A statement's own transaction may be smaller than that of the statement before it.
+        if written > budget.modest_bytes() && (written > was_written || working.own.is_some()) {
             // Half of a transaction's memory is needed only at its commit, so the gauge does not show it yet.
             let listed = local.queues.transactions().map(|(_, txn)| txn.memory_bytes).sum::<u64>();
             let others = listed.saturating_sub(written);
@@ -73,16 +83,23 @@ impl Session {
         store: &Store,
         now: Mono,
     ) -> bool {
-        matches!(error, Error::Sql { code: 1105 | 1038, .. })
-            && !working.is_told
-            && self.expects_memory(working, now)
-            && store.old_bytes() >= self.vars.held.budget().part(AWAITED_PARTS)
+        !working.is_told && self.may_pass(error, working.lacks_memory_since, store, now)
+    }
+
+    /// Returns whether the error is for want of memory that is about to be freed. `since` is the start of the first wait.
+    pub(super) fn may_pass(&self, error: &Error, since: Option<Mono>, store: &Store, now: Mono) -> bool {
+        let budget = self.vars.held.budget();
+        let is_worth_it = match error {
+            Error::Sql { code: 1105 | 1038, .. } => store.old_bytes() >= budget.part(AWAITED_PARTS),
+            Error::Sql { code: FULL, .. } => budget.is_exhausted(),
+            _ => false,
+        };
+        is_worth_it && self.expects_memory(since, now)
     }
 
     /// All waits of one statement together end after `innodb_lock_wait_timeout`.
-    fn expects_memory(&self, working: &Working, now: Mono) -> bool {
-        let waited = now.since(working.lacks_memory_since.unwrap_or(now));
-        self.vars.held.budget().is_freeing() && waited < self.vars.lock_wait()
+    fn expects_memory(&self, since: Option<Mono>, now: Mono) -> bool {
+        self.vars.held.budget().is_freeing() && now.since(since.unwrap_or(now)) < self.vars.lock_wait()
     }
 
     /// Undoes the statement, so that it holds no memory while it waits.
@@ -111,7 +128,7 @@ impl Session {
         store: &Store,
         now: Mono,
     ) -> ControlFlow<Flow, Box<Working>> {
-        if store.old_bytes() <= old_bytes / 2 || !self.expects_memory(&working, now) {
+        if store.old_bytes() < old_bytes / 2 || !self.expects_memory(working.lacks_memory_since, now) {
             return ControlFlow::Continue(working);
         }
 

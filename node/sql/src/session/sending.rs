@@ -3,7 +3,9 @@
 //! A piece waits for the verdict of the one before it, so other commits pass between them.
 //! Invariant: only the last operation commits. If an earlier one fails, the transaction has certainly written nothing.
 
-use crate::session::Job;
+use super::action::Action;
+use super::memory::admit_growth;
+use super::{Context, Flow, Job, Phase, Progress, Session};
 use plait_base::{Budget, Bytes, Mono, Seqno};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
@@ -17,12 +19,49 @@ pub(super) const PIECES_MIN: u64 = 16;
 const OPERATION_PARTS: u64 = 48;
 /// The node on which it begins makes so many more copies at the least.
 const OPERATION_COPIES: u64 = 4;
+/// A COMMIT that waits for memory is tried again at this interval.
+const RETRY_AFTER: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// A write-set of which a piece waits for its verdict.
 pub(crate) struct Sending {
     rest: std::vec::IntoIter<Bytes>,
     stored: Vec<Seqno>,
     since: Mono,
+}
+
+impl Session {
+    /// Commits the open transaction, if there is one, and continues with `then`.
+    pub(crate) fn commit(
+        &mut self,
+        job: &mut Job,
+        store: &Store,
+        ctx: &Context<'_>,
+        then: Option<Action>,
+    ) -> Flow {
+        let Some(mut txn) = self.txn.take() else { return self.committed(job, store, ctx, then) };
+        if let Err(error) = self.vars.locks.stand_behind(&mut txn, store) {
+            return Flow::Fail(error);
+        }
+        job.rest_on(txn.depends_on());
+
+        let (now, since) = (ctx.now.mono, job.lacks_memory_since.take());
+        match job.send(&txn, store, self.vars.held.budget(), now) {
+            Err(error) if self.may_pass(&error, since, store, now) => {
+                self.txn = Some(txn);
+                job.lacks_memory_since = since.or(Some(now));
+                job.phase =
+                    Phase::Again(then.map_or(Action::Commit, |then| Action::AfterCommit(Box::new(then))));
+                Flow::Return(Progress::Wait(now + RETRY_AFTER))
+            }
+            Err(error) => Flow::Fail(error),
+            Ok(Some(op)) => {
+                let log = std::mem::take(&mut self.log);
+                job.phase = Phase::Commit { txn: Box::new(txn), log, then };
+                Flow::Return(Progress::Order(op))
+            }
+            Ok(None) => self.committed(job, store, ctx, then),
+        }
+    }
 }
 
 impl Job {
@@ -34,6 +73,7 @@ impl Job {
         budget: &Budget,
         now: Mono,
     ) -> Result<Option<Bytes>, Error> {
+        admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };
         let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64
             || txn.bytes() > budget.part(4 * OPERATION_PARTS);

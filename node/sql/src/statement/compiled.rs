@@ -165,10 +165,14 @@ impl Parsed {
             // The shared plan stays, because it is the better one for other values.
             return Ok(Arc::new(self.compile(env, Reach::Tables, Asks::Refused).0?));
         }
+        let allocated = env.local.held.budget().allocated();
         let compiled = Arc::new(self.compile(env, Reach::Tables, Asks::Refused).0?);
         // A plan for a temporary table is of no use to other sessions.
         let shared = !compiled.needs.once && compiled.needs.tables.iter().all(|(_, table)| !table.temporary);
         *last() = shared.then(|| Arc::clone(&compiled));
+        if shared {
+            env.local.cached_since(allocated);
+        }
         Ok(compiled)
     }
 

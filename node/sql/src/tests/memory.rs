@@ -79,7 +79,8 @@ fn a_full_store_gets_the_memory_of_a_dropped_column_back() {
         assert_eq!(code(&mut cluster, &mut session, "INSERT INTO t (id) VALUES (99)"), 1114, "{texts:?}");
 
         done(&mut cluster, &mut session, last);
-        assert!(cluster.nodes[2].store.usage().bytes < 3000, "{texts:?}");
+        // The parsed definitions take about 3,000 bytes.
+        assert!(cluster.nodes[2].store.usage().bytes < 6000, "{texts:?}");
         let kept = done(&mut cluster, &mut session, "SELECT COUNT(*), MAX(id) FROM t WHERE n = 1");
         assert_eq!(pairs_of(&kept[0]), [(20, 19)]);
         done(&mut cluster, &mut session, "INSERT INTO t (id) VALUES (99)");
@@ -107,6 +108,7 @@ fn a_full_store_drops_a_column_in_place_if_a_copy_would_be_larger() {
 #[test]
 fn of_two_transactions_that_fit_alone_the_second_is_refused() {
     let (mut cluster, mut one) = filled();
+    limit(&mut cluster, 1 << 20);
     let (mut other, bytes) = (cluster.session(2), cluster.nodes[0].store.usage().bytes);
     limit(&mut cluster, bytes + 8000);
     for (session, id) in [(&mut one, 31), (&mut other, 32)] {
@@ -200,6 +202,13 @@ fn a_write_waits_for_memory_that_is_being_freed_and_then_runs_once() {
     }
 }
 
+#[test]
+fn a_commit_waits_for_memory_that_is_being_freed() {
+    let begin = "BEGIN; UPDATE t SET n = n + 1, body = REPEAT('b', 1000)";
+    assert_eq!(write_without_memory(begin, "COMMIT", "freed"), (0, 40));
+    assert_eq!(write_without_memory(begin, "COMMIT", "timed out").1, 20);
+}
+
 /// Lets a write wait for memory, and ends that wait in some way. Returns the error's code or 0, and the sum of `n`.
 fn write_without_memory(begin: &str, write: &str, end: &str) -> (u16, i64) {
     let (mut cluster, mut session) = filled();
@@ -209,7 +218,7 @@ fn write_without_memory(begin: &str, write: &str, end: &str) -> (u16, i64) {
     let budget = plait_base::Budget::new(32 << 20, 0, gauge);
     cluster.nodes[0].local = Local::new(slot(1)).with_budget(budget.clone());
     let mut session = cluster.session(1);
-    done(&mut cluster, &mut session, begin);
+    begin.split("; ").for_each(|statement| drop(done(&mut cluster, &mut session, statement)));
 
     USED.set(64 << 20);
     budget.set_freeing(true);

@@ -335,6 +335,8 @@ scripts!(
     generated,
     given,
     groups,
+    scales,
+    numbering,
     indexes,
     inserts,
     instant,

@@ -28,7 +28,9 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::DenseBlocksOverlap => return None,
         Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
         Bug::GrowthNotCertified => "tests::memory::of_two_transactions_that_fit_alone_the_second_is_refused",
-        Bug::ImportForgetsIndexes => "tests::memory::a_node_that_has_joined_counts_as_the_others_do",
+        Bug::ImportForgetsIndexes | Bug::ImportForgetsDefaults => {
+            "tests::memory::a_node_that_has_joined_counts_as_the_others_do"
+        }
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
         Bug::SnapshotMovesBlindly => "tests::queues::a_snapshot_moves_on_while_what_was_read_stands",

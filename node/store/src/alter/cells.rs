@@ -45,11 +45,13 @@ pub struct Converter {
     /// The version of the agreed rules. Version 1 compiles an expression as a condition, which makes a number of a date
     /// or an ENUM. Later versions compute what an INSERT would.
     version: u16,
+    /// The greatest id so far in a column that becomes AUTO_INCREMENT.
+    last_id: i64,
 }
 
 impl Converter {
     pub fn new(compile: Compile, version: u16) -> Converter {
-        Converter { compile, compiled: BTreeMap::new(), version }
+        Converter { compile, compiled: BTreeMap::new(), version, last_id: 0 }
     }
 
     /// The values of a stored row under the new definition. `number` counts the rows from 1.
@@ -70,6 +72,11 @@ impl Converter {
             (Source::Computed, _) => Ok(convert::implicit_default(column)),
             (Source::Value(value), _) if addable(column, value, mode) => Ok(value.clone()),
             (Source::Value(value), _) => Err(no_zero_date(column, value)),
+            (Source::Column(at), Some(_))
+                if self.version > 3 && new.auto_increment == Some(to) && old.auto_increment != Some(*at) =>
+            {
+                self.id(alter, &old.columns[*at], (to, column), &values[*at], number).map_err(misfit)
+            }
             (Source::Column(at), Some(_)) => {
                 self.cell(alter, &old.columns[*at], (to, column), &values[*at], number).map_err(misfit)
             }
@@ -88,6 +95,30 @@ impl Converter {
 
         self.fill(alter, new, number, &mut row).map_err(of_alter)?;
         Ok(row)
+    }
+
+    /// Like [`cell`](Converter::cell), for a column that becomes AUTO_INCREMENT. As in MySQL, a row without an id gets the
+    /// next one after those of the rows before it.
+    fn id(
+        &mut self,
+        alter: &Alter,
+        old: &Column,
+        (to, new): (usize, &Column),
+        value: &Value,
+        number: u64,
+    ) -> Result<Value, Error> {
+        if *value != Value::Null {
+            let kept = self.cell(alter, old, (to, new), value, number)?;
+            if let Value::Int(id) = kept {
+                self.last_id = self.last_id.max(id);
+            }
+            if kept != Value::Int(0) || !alter.def.numbers_zeros {
+                return Ok(kept);
+            }
+        }
+
+        self.last_id = self.last_id.saturating_add(1).max(alter.def.ids_from);
+        convert::into_column(new, Datum::Int(self.last_id))
     }
 
     /// Converts one value for the new column at position `to`.

@@ -28,6 +28,8 @@ const RESTARTS_IDS: u8 = 13;
 // The following are written only once a cluster has agreed on version 3.
 const CLOCK: u8 = 14;
 const REBUILDS: u8 = 15;
+// The following is written only once a cluster has agreed on version 4.
+const NUMBERS_ZEROS: u8 = 16;
 
 /// Maximum distance of a statement's time from 1970, in microseconds. Sums with such a time do not overflow.
 const NOW_MAX: u64 = 1 << 60;
@@ -49,6 +51,9 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
     }
     if let Some(clock) = &def.clock {
         clock.zone.encode(w.u8(CLOCK).i64(clock.now.0));
+    }
+    if def.numbers_zeros {
+        w.u8(NUMBERS_ZEROS);
     }
     if def.rebuilds {
         w.u8(REBUILDS);
@@ -110,6 +115,7 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
             PRIMARY_PART => def.primary_parts.push((r.u32()?, r.bool()?)),
             RESTARTS_IDS => def.restarts_ids = true,
             CLOCK => def.clock = Some(clock(r)?),
+            NUMBERS_ZEROS => def.numbers_zeros = true,
             REBUILDS => def.rebuilds = true,
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
             COLLATION => {

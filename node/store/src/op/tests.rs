@@ -76,6 +76,7 @@ fn the_others_come_back() {
         clock: crate::Zone::named("Europe/Berlin")
             .map(|zone| crate::Clock { zone, now: plait_base::Wall(7) }),
         rebuilds: true,
+        numbers_zeros: true,
         name: "t".into(),
         columns: vec![
             Column {

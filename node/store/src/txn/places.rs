@@ -8,6 +8,7 @@
 
 use crate::definition::{IndexDef, IndexPart};
 use crate::error::Error;
+use crate::fulltext::large::unindexed;
 use crate::index::stands;
 use crate::store::Store;
 use crate::table::TableInfo;
@@ -25,16 +26,38 @@ use std::sync::Arc;
 const CELL_BYTES_MAX: usize = 32;
 const WEIGHT_BYTES_MAX: usize = 40;
 
+/// The memory of one of a transaction's own index entries, beside its bytes.
+const PLACE_BYTES: u64 = 64;
+/// Beyond so many own entries in a FULLTEXT key, a further row gets only one, as a large text does.
+const WORDS_MAX: usize = 10_000;
+
 impl Part {
     /// Updates the transaction's own index entries after a row was written.
     pub(super) fn moved(&mut self, key: &[u8], before: Option<&[u8]>, now: Option<&[u8]>) {
+        let length = |row: Option<&[u8]>| row.map_or(0, |row| row.len() as u64);
+        self.rows_bytes = self.rows_bytes + length(now) - length(before);
+
         let info = Arc::clone(&self.info);
+        let cost = |place: &[u8]| (place.len() + key.len()) as u64 + PLACE_BYTES;
         for (places, def) in self.places.iter_mut().zip(&info.def.indexes) {
             if let Some(row) = before {
-                index::own_places(&info, def, row, |place| _ = places.remove(&index::entry(place, key)));
+                let mut remove = |place: Vec<u8>| {
+                    self.places_bytes -= cost(&place) * u64::from(places.remove(&index::entry(place, key)));
+                };
+                index::own_places(&info, def, row, &mut remove);
+                if def.fulltext {
+                    remove(unindexed());
+                }
             }
-            if let Some(row) = now {
-                index::own_places(&info, def, row, |place| _ = places.insert(index::entry(place, key)));
+
+            let leaves_words_out = def.fulltext && places.len() > WORDS_MAX;
+            let mut insert = |place: Vec<u8>| {
+                self.places_bytes += cost(&place) * u64::from(places.insert(index::entry(place, key)));
+            };
+            match now {
+                Some(_) if leaves_words_out => insert(unindexed()),
+                Some(row) => index::own_places(&info, def, row, insert),
+                None => {}
             }
         }
     }

@@ -47,7 +47,7 @@ impl Txn {
         }
         // Nothing before the first savepoint can be undone any more.
         if self.savepoints.is_empty() {
-            self.undo.clear();
+            self.clear_undo();
         }
         self.savepoints.push((name, self.undo.len(), self.bytes));
         Ok(())
@@ -77,6 +77,11 @@ impl Txn {
         Error::Sql { code: 1305, state: "42000", message: format!("SAVEPOINT {name} does not exist") }
     }
 
+    pub(super) fn clear_undo(&mut self) {
+        self.undo.clear();
+        self.undo_bytes = 0;
+    }
+
     pub(super) fn undo_to(&mut self, length: usize, bytes: u64) {
         self.undone = self.undone.max(Some(Undone::InStatement));
         while self.undo.len() > length {
@@ -84,6 +89,7 @@ impl Txn {
             let part = self.tables.get_mut(&table).expect("a write belongs to a table that was looked up");
             let undone = match before {
                 Some(now) => {
+                    self.undo_bytes -= super::write::written_bytes(&key, now.as_deref());
                     let write = part.writes.get_mut(&key).expect("it was written before");
                     let undone = std::mem::replace(&mut write.now, now);
                     let now = write.now.clone();

@@ -12,6 +12,11 @@ use crate::{key, row};
 use std::borrow::Cow;
 use std::sync::Arc;
 
+/// The size of one write in a write-set.
+pub(super) fn written_bytes(key: &[u8], row: Option<&[u8]>) -> u64 {
+    (key.len() + row.map_or(0, <[u8]>::len) + 16) as u64
+}
+
 impl Txn {
     /// Reads and locks the row that an update or a delete of `key` would change. If there is none, its gap is locked and
     /// its absence is certified. Reports a conflict if the row is newer than what the statement sees.
@@ -74,13 +79,15 @@ impl Txn {
             let (got, max) = (key.len() as u64, key::KEY_BYTES_MAX as u64);
             return Err(Error::TooLarge { what: "a key, in bytes,", got, max });
         }
-        self.bytes += key.len() as u64 + now.as_ref().map_or(0, |row| row.len() as u64) + 16;
+        let overwritten = if found.own { written_bytes(&key, found.row.as_deref()) } else { 0 };
+        self.bytes = (self.bytes + written_bytes(&key, now.as_deref())).saturating_sub(overwritten);
         store.admit_transaction(self.bytes)?;
         // The apply decides whether the rows fit. This check only ends a hopeless transaction before it takes more memory.
         if self.bytes > store.room() {
             let base = self.tables.get(&info.id).and_then(|part| part.writes.get(&key)?.base.as_ref());
             if now.as_ref().map(Vec::len) > base.or(found.row.as_ref()).map(Vec::len) {
-                store.admit_growth(info.name(), self.bytes)?;
+                let [new, old] = [&now, &found.row].map(|row| row.as_ref().map_or(0, |row| row.len() as u64));
+                store.admit_growth(info.name(), (self.growth() + new).saturating_sub(old))?;
             }
         }
         let (id, at, galera) = (info.id, self.seen_by_writes(), self.galera);
@@ -105,6 +112,7 @@ impl Txn {
             let write = part.writes.get_mut(&key).expect("it was found in the overlay");
             let before = std::mem::replace(&mut write.now, now.clone());
             part.moved(&key, before.as_deref(), now.as_deref());
+            self.undo_bytes += written_bytes(&key, before.as_deref());
             Some(before)
         } else {
             part.moved(&key, None, now.as_deref());

@@ -120,7 +120,7 @@ fn tables(figures: &Figures) -> String {
 }
 
 pub async fn run(ctx: &Ctx) -> Res<()> {
-    let status = status::status(&ctx.control(), &Layout::load(&ctx.control())?).await?;
+    let status = status::probed(&ctx.control(), &Layout::load(&ctx.control())?).await?;
     let (figures, _, document) = gather(ctx, &status).await?;
     ctx.say.result("site-status", document, || {
         let sentence = match (status.whole, status.serves) {

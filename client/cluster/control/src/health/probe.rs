@@ -4,7 +4,7 @@ use super::States;
 use crate::cluster::{self, Login};
 use crate::context::Context;
 use crate::fail::Finding;
-use crate::real::sql::Session;
+use crate::real::sql::{Session, UNKNOWN_DATABASE};
 use crate::service::Provider;
 use crate::slot::Slot;
 use crate::text;
@@ -27,7 +27,7 @@ pub enum Probe {
     Withheld(String),
     /// No confirmation came, for this reason. Another attempt may get one.
     Failed(String),
-    /// The nodes work, but all of them bar writes, because the service is full or locked.
+    /// The nodes work, but all of them bar writes, because the service is full or locked, or lacks its database.
     Barred(Finding),
     /// No confirmation came, and the cause is known.
     Refused(Finding),
@@ -41,16 +41,42 @@ pub struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Logs in at a node's SQL port, or at the front door (`None`). It selects no database, which a user may have dropped.
+    /// Logs in at a node's SQL port, or at the front door (`None`), as `plait env` says.
     pub async fn log_in(&self, node: Option<Slot>) -> Result<Session, Error> {
         let login = Login::told(&self.ctx.place).map_err(|fail| Error::Unreachable { why: fail.why })?;
         let block = self.states.cluster.block();
         Session::open(
             node.map_or(block.door(), |slot| block.sql(slot)),
-            [&login.user, &login.password, ""],
+            [&login.user, &login.password, &login.database],
             self.patience,
         )
         .await
+    }
+
+    /// The outcome of a probe of SQL that has got this error.
+    pub fn of_sql_error(&self, error: &Error) -> Probe {
+        match (error, Login::told(&self.ctx.place)) {
+            (Error::Refused { code: UNKNOWN_DATABASE, .. }, Ok(login)) => {
+                Probe::Barred(missing_database(self.ctx, &login))
+            }
+            _ => Probe::Failed(error.to_string()),
+        }
+    }
+}
+
+pub(crate) fn missing_database(ctx: &Context, login: &Login) -> Finding {
+    let create = text::quoted(&format!("CREATE DATABASE `{}`", login.database.replace('`', "``")));
+    Finding {
+        about: "sql",
+        serious: true,
+        found: format!(
+            "The database '{}' does not exist, so clients get error 1049 at their login.",
+            login.database
+        ),
+        next: Some(format!(
+            "restore a backup, or create an empty one: {}",
+            ctx.command(&format!("sql -e {create}"))
+        )),
     }
 }
 

@@ -6,7 +6,8 @@ use crate::context::Context;
 use crate::fail::Finding;
 use crate::ops::findings;
 use crate::real::Service;
-use crate::service::Provider;
+use crate::service::{Provider, restart_server};
+use crate::slot::Slot;
 use serde::Serialize;
 
 /// The judgement of one service.
@@ -54,13 +55,17 @@ fn of_probes(ctx: &Context, states: &States, probes: &Probes) -> Vec<Finding> {
         _ => None,
     };
     let mut findings: Vec<Finding> = probes.services.iter().filter_map(named).collect();
-    if !probes.services[0].is_confirmed() {
+    let is_local = findings.is_empty() && probes.nodes.iter().any(|(_, probe)| probe.is_confirmed());
+    if !probes.services[0].is_confirmed() && !is_local {
         return findings;
     }
 
     for (slot, probe) in probes.nodes.iter().filter(|(slot, _)| states.claims(Service::Sql, *slot)) {
         let Some(why) = probe.failure() else { continue };
         let restart = || {
+            if states.report(Service::Sql).is_some() {
+                return restart_server(ctx, Service::Sql, *slot);
+            }
             format!(
                 "restart it: {} && {}",
                 ctx.command(&format!("stop {slot}")),
@@ -162,14 +167,47 @@ fn next_steps(
     steps.dedup();
 
     if steps.is_empty() && !states.is_whole() {
-        steps.push(format!("wait for the servers that are coming back: {}", ctx.command("wait")));
+        steps = for_absent_servers(ctx, states);
     }
     if steps.is_empty() && level == Level::Down {
+        let loss = if states.report(Service::Cache).is_some() {
+            ", which loses the keys that Redis does not save"
+        } else {
+            ""
+        };
         steps.push(format!(
-            "if it does not pass, restart the cluster: {} && {}",
+            "if it does not pass, restart the cluster{loss}: {} && {}",
             ctx.command("down"),
             ctx.command("up")
         ));
     }
+
+    if states.services.cache.loss_at_start(ctx, states).is_some() {
+        let starts = |step: &&mut String| {
+            ["plait up", "plait start", "plait bootstrap"].iter().any(|it| step.contains(it))
+        };
+        for step in steps.iter_mut().filter(starts) {
+            step.insert_str(
+                0,
+                "wait for the failover of Redis first, or lose the keys that it has not saved; then ",
+            );
+        }
+    }
     steps
+}
+
+/// The steps for real servers that run and do not serve. Only those that make progress are waited for.
+fn for_absent_servers(ctx: &Context, states: &States) -> Vec<String> {
+    let (mut stuck, mut late) = (Vec::new(), Vec::new());
+    for (report, slot) in states.reports.iter().flat_map(|report| Slot::ALL.map(|slot| (report, slot))) {
+        let (health, restart) = (&report.nodes[slot.at()], restart_server(ctx, report.service, slot));
+        if health.is_stuck() {
+            stuck.push(format!("the server says \"{}\", so {restart}", health.text));
+        } else if !health.serves {
+            late.push(format!("if it stays at \"{}\", {restart}", health.text));
+        }
+    }
+
+    let wait = format!("wait for the servers that are coming back: {}", ctx.command("wait"));
+    if stuck.is_empty() { [vec![wait], late].concat() } else { stuck }
 }

@@ -98,6 +98,19 @@ impl States {
             .map_or_else(|| self.serving().contains(&slot), |report| report.nodes[slot.at()].serves)
     }
 
+    /// The end of a sentence that names the nodes whose copy of a service can't be compared now. It is empty if there are none.
+    pub fn left_out(&self, service: Service) -> String {
+        let is_read = |slot: Slot| {
+            self.report(service).map_or(self.accounts[slot.at()].answered(), |it| it.nodes[slot.at()].serves)
+        };
+        self.cluster
+            .slots()
+            .iter()
+            .filter(|slot| !is_read(**slot))
+            .map(|slot| format!("; {slot} was left out"))
+            .collect()
+    }
+
     /// True if the servers of a service say that a client can write.
     pub fn claim_writes(&self, service: Service) -> bool {
         // A node that serves has a majority behind it, even if this machine can't see the rest of it.

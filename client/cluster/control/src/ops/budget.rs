@@ -48,6 +48,35 @@ pub(crate) fn short(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     })
 }
 
+/// The finding of a node whose measured memory lets no data grow.
+pub(crate) fn exhausted(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
+    let slot = statuses(accounts).find(|status| status.memory.is_some_and(|memory| memory.exhausted))?.slot;
+    Some(Finding {
+        about: "memory",
+        serious: true,
+        found: format!("The memory of n{slot} is nearly used up, so it refuses new rows, keys and files."),
+        next: Some(format!("delete data, or {}", raise(ctx, accounts))),
+    })
+}
+
+/// The finding of a transaction that keeps many old versions.
+pub(crate) fn old_reader(accounts: &[Account]) -> Option<Finding> {
+    statuses(accounts).find_map(|status| {
+        let (slot, memory) = (status.slot, status.memory?);
+        let (connection, kept) = (memory.oldest_reader?, bytes(memory.old_versions));
+        let (client, kill) = match connection {
+            0 => ("a gRPC client".to_owned(), String::new()),
+            id => (format!("connection {id}"), format!(", or send KILL {id} to the SQL port of n{slot}")),
+        };
+        Some(Finding {
+            about: "memory",
+            serious: false,
+            found: format!("The open transaction of {client} keeps {kept} of old row versions on n{slot}."),
+            next: Some(format!("commit it or roll it back{kill}")),
+        })
+    })
+}
+
 pub(crate) fn full_cache(ctx: &Context, accounts: &[Account]) -> Finding {
     Finding {
         about: "cache",

@@ -46,6 +46,11 @@ fn read(ctx: &Context) -> Res<(Cluster, Vec<Key>, Vec<Setting>)> {
 /// Checks that a node accepts the configuration. Returns the number of values that are set.
 pub fn check(ctx: &Context) -> Res<usize> {
     let (cluster, _, settings) = read(ctx)?;
+    let conflicts = cluster.conflicts();
+    if !conflicts.is_empty() {
+        return Err(Fail::usage("a setting is ignored", conflicts.join("\n"))
+            .next("keep one of those lines, and delete the other"));
+    }
     effective(ctx, &cluster::node_toml(&ctx.place, &cluster, &settings, Slot::ALL[0])).map(|_| settings.len())
 }
 

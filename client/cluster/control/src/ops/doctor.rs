@@ -220,7 +220,7 @@ async fn cluster_checks(
         return;
     };
     let (view, accounts) = (&states.view, &states.accounts);
-    for account in accounts {
+    for account in view.own(accounts) {
         let node = view.node(account.slot);
         let (slot, word) = (account.slot, node.state.word());
         match account.silence() {
@@ -315,7 +315,12 @@ async fn copy_checks(
         let has_chains = provider.service() == Service::Sql && states.services.sql.is_strict();
         let name = if has_chains { "hash chains" } else { "copies" };
         match provider.compare(ctx, states).await.unwrap_or_else(|fail| Comparison::Open(fail.what)) {
-            Comparison::Equal(compared) => put(Mark::Good, name, format!("equal in {compared}"), None),
+            Comparison::Equal(compared) => put(
+                Mark::Good,
+                name,
+                format!("equal in {compared}{}", states.left_out(provider.service())),
+                None,
+            ),
             Comparison::Open(why) => put(
                 Mark::Warn,
                 name,

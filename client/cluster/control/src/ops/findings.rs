@@ -8,6 +8,7 @@ pub use crate::fail::Finding;
 use crate::home;
 use crate::slot::Slot;
 use crate::text::{self, counted};
+use plait_proto::status::MOUNT_LOST;
 use serde::Serialize;
 
 /// A disk with less free space counts as full: the log needs this much for its next two segments.
@@ -106,8 +107,24 @@ pub(crate) fn of_nodes(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     disks.chain(crate::operation::journal::finding(ctx).or_else(|| super::rotate::finding(ctx))).collect()
 }
 
+/// The finding of a node whose mount somebody has taken away.
+pub(crate) fn of_mount(ctx: &Context, account: &Account) -> Option<Finding> {
+    let why = account.status()?.files_not_mounted_because.as_deref().filter(|why| *why == MOUNT_LOST)?;
+    let slot = account.slot;
+    let next = match ctx.place.is_attached() {
+        true => format!("on the machine of {slot}: systemctl restart plait-{slot}"),
+        false => format!("mount the files again, which restarts the node: {}", ctx.command("up")),
+    };
+    Some(Finding {
+        about: "files",
+        serious: true,
+        found: format!("Programs on {slot} can't write files: {why}."),
+        next: Some(next),
+    })
+}
+
 pub(crate) fn of_files(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings: Vec<Finding> = accounts.iter().filter_map(|account| of_mount(ctx, account)).collect();
     let mut put = |serious, found, next| findings.push(Finding { about: "files", serious, found, next });
     let Lost { files, paths } = lost(accounts);
     if files > 0 {

@@ -5,12 +5,13 @@ use super::{real, refusal};
 use crate::account;
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
-use crate::fail::{Fail, Res};
-use crate::health::States;
+use crate::fail::{Fail, Finding, Res};
+use crate::health::{self, States};
 use crate::home::{self, Place};
 use crate::http;
 use crate::mysql;
 use crate::ports::{Block, local};
+use crate::real::sql::UNKNOWN_DATABASE;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, NodeState, NodeView};
 use crate::tail;
@@ -225,7 +226,17 @@ pub async fn proof(
     serving: &[Slot],
     deadline: Instant,
 ) -> Res<()> {
-    let block = cluster.block();
+    write_and_read(ctx, cluster.block(), login, serving, deadline).await?;
+    log_in(ctx, cluster.block(), login, serving, deadline).await
+}
+
+async fn write_and_read(
+    ctx: &Context,
+    block: Block,
+    login: &Login,
+    serving: &[Slot],
+    deadline: Instant,
+) -> Res<()> {
     let step = ctx.step("proof", "a write on each node, read on all");
     let left = deadline.saturating_duration_since(Instant::now()).max(Duration::from_secs(2));
     let policy = Policy { deadline: left, attempts_max: u32::MAX, ..Policy::default() };
@@ -236,7 +247,14 @@ pub async fn proof(
             .next(ctx.command("status"))
             .next(ctx.command(&format!("logs {slot}")))
     };
-    make_table(client(serving[0]), deadline).await.map_err(|e| failed(serving[0], "make a table", e))?;
+    match make_table(client(serving[0]), deadline).await {
+        // The store is full or lacks its database. The user needs the cluster to mend that.
+        Err(error @ plait_library::Error::Refused { code: 1114 | 1046 | UNKNOWN_DATABASE, .. }) => {
+            step.done(&format!("skipped: {error}"));
+            return Ok(());
+        }
+        made => made.map_err(|e| failed(serving[0], "make a table", e))?,
+    }
     let token = format!("{}-{:?}", std::process::id(), std::time::SystemTime::now());
     let token = format!(
         "{:032x}",
@@ -275,10 +293,20 @@ pub async fn proof(
         }
     }
     step.done("");
+    Ok(())
+}
+
+async fn log_in(ctx: &Context, block: Block, login: &Login, serving: &[Slot], deadline: Instant) -> Res<()> {
     let step = ctx.step("login", "a SQL login at each node and at the front door");
     for port in serving.iter().map(|slot| block.sql(*slot)).chain([block.door()]) {
         let patience = deadline.saturating_duration_since(Instant::now()).max(Duration::from_secs(2));
-        mysql::ping(local(port), login, patience).await.map_err(|why| {
+        let pinged = mysql::ping(local(port), login, patience).await;
+        if pinged.as_ref().is_err_and(|why| why.contains(&format!("error {UNKNOWN_DATABASE}:"))) {
+            let Finding { found, next, .. } = health::missing_database(ctx, login);
+            ctx.note(&format!("{found} Next: {}", next.unwrap_or_default()));
+            break;
+        }
+        pinged.map_err(|why| {
             Fail::timeout(format!("can't log in at SQL port {port}"), why)
                 .next(ctx.command("status"))
                 .next(ctx.command("logs"))
@@ -291,6 +319,18 @@ pub async fn proof(
     ctx.until_true(deadline.saturating_duration_since(Instant::now()), have_agreed).await?;
     step.done("");
     Ok(())
+}
+
+/// Restarts the nodes that have lost their mount, one at a time. Returns true if there was one.
+pub(super) async fn mount_again(ctx: &Context) -> Res<bool> {
+    let mut accounts = Vec::from(account::all(&ctx.place, ASK_MAX).await);
+    accounts.retain(|account| super::findings::of_mount(ctx, account).is_some());
+    for slot in accounts.iter().map(|account| account.slot) {
+        ctx.note(&format!("{slot} is restarted, to mount the files again"));
+        super::node::stop(ctx, slot).await?;
+        super::node::start(ctx, slot, true, false).await?;
+    }
+    Ok(!accounts.is_empty())
 }
 
 /// Tells the user of a full memory, which a start does not mend.

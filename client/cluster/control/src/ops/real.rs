@@ -176,13 +176,17 @@ pub(super) async fn ready(
 }
 
 fn is_late(ctx: &Context, slot: Slot, why: String) -> Fail {
+    let next = match why.starts_with(real::program(Service::Sql)) {
+        true => format!("if Galera then has no Primary component: {}", ctx.command("bootstrap")),
+        false => format!("see what else keeps them: {}", ctx.command("status")),
+    };
     Fail::timeout(format!("the real servers of {slot} are not ready"), why)
         .next(format!(
             "end all faults, and start all nodes: {} && {}",
             ctx.command("heal"),
             ctx.command("up")
         ))
-        .next(format!("if Galera then has no Primary component: {}", ctx.command("bootstrap")))
+        .next(next)
         .next("give it more time: --timeout 10m")
 }
 

@@ -208,6 +208,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
     let settings = cluster::settings(&cluster, &known, &flags, &variable(place))?;
+    cluster.conflicts().iter().for_each(|conflict| ctx.note(conflict));
     cluster.keep_nodes(place, &settings)?;
     choice.apply(ctx, &mut cluster, &settings)?;
     let scale = scale(&settings);
@@ -386,6 +387,10 @@ async fn resume(
         step.done("");
         view = talk::view(place).await?;
     }
+    let states = States::of(place).await?;
+    if let Some(loss) = states.services.cache.loss_at_start(ctx, &states).filter(|_| !asked) {
+        ctx.note(&loss);
+    }
     for node in &view.nodes {
         let ask = match node.state {
             NodeState::Running => continue,
@@ -401,6 +406,7 @@ async fn resume(
     let login = Login::of(settings);
     let deadline = Instant::now() + ctx.patience(READY_MAX * scale(settings) + ready::loading(place));
     let (serving, out) = prove(ctx, &cluster, &login, since, deadline).await?;
+    changed |= ready::mount_again(ctx).await?;
     Ok(Up { already: !changed, ..Up::of(ctx, cluster, login, &serving, out).await? })
 }
 

@@ -165,7 +165,7 @@ async fn equal(ctx: &Context, states: &States) -> Res<Result<Vec<String>, String
     let mut compared = Vec::new();
     for provider in states.services.all() {
         match provider.compare(ctx, states).await? {
-            Comparison::Equal(what) => compared.push(what),
+            Comparison::Equal(what) => compared.push(what + &states.left_out(provider.service())),
             Comparison::Open(why) => return Ok(Err(why)),
             Comparison::Differ(finding) => {
                 return Err(Fail { code: Code::Invalid, ..finding.fail("the copies are not equal") });

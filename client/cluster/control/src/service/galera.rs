@@ -1,5 +1,7 @@
 //! MariaDB Galera as the SQL service.
 
+mod probe;
+
 use super::{Comparison, Provider, Sql, SqlSession, caught_up, odd_one, refill};
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
@@ -8,7 +10,7 @@ use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
 use crate::ports::Block;
 use crate::real::Service;
-use crate::real::sql::Session;
+use crate::real::sql::{Session, UNKNOWN_DATABASE};
 use crate::slot::Slot;
 use crate::supervise::Role;
 use crate::supervise::talk::NodeState;
@@ -20,20 +22,22 @@ use std::ffi::OsString;
 use std::time::Duration;
 use tonic::async_trait;
 
-/// The probe counts in its server's row of this table. Backups and `plait risks` leave the schema `mysql` out.
-const MAKE_TABLE: &str =
-    "CREATE TABLE IF NOT EXISTS mysql.plait_probe (node BIGINT PRIMARY KEY, n BIGINT NOT NULL) ENGINE=InnoDB";
-const MAKE_ROW: &str = "INSERT IGNORE INTO mysql.plait_probe VALUES (@@server_id, 0)";
-const COUNT: &str = "UPDATE mysql.plait_probe SET n = n + 1 WHERE node = @@server_id";
-const NO_SUCH_TABLE: u32 = 1146;
-
 /// The statement, or the replicated change, that has run for the longest time.
 const OLDEST_WORK: &str = "SET wsrep_sync_wait = 0; \
     SELECT time, LEFT(COALESCE(info, state), 60), user = 'system user' FROM information_schema.processlist \
     WHERE id <> CONNECTION_ID() AND time >= 1 AND COALESCE(info, '') NOT LIKE '%plait_probe%' \
     AND (info IS NOT NULL OR state LIKE '%log_event%') ORDER BY time DESC LIMIT 1";
-const USERS_TABLES: &str = "SET wsrep_sync_wait = 15; SELECT table_schema, table_name FROM information_schema.tables \
+const USERS_TABLES: &str = "SET wsrep_sync_wait = 15, sql_mode = '', sql_quote_show_create = 1, sql_big_selects = 1, \
+    sql_select_limit = 18446744073709551615, max_statement_time = 0, max_session_mem_used = 1 << 40, autocommit = 1; \
+    SELECT table_schema, table_name FROM information_schema.tables \
     WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema NOT IN ('mysql', 'performance_schema', 'sys')";
+/// The name of each view, trigger and routine, and a hash of its text.
+const USERS_PROGRAMS: &str = "SELECT CONCAT(kind, ' ', db, '.', name), MD5(body) FROM ( \
+    SELECT 'view' kind, table_schema db, table_name name, view_definition body FROM information_schema.views \
+    WHERE table_schema NOT IN ('mysql', 'sys') \
+    UNION ALL SELECT 'trigger', trigger_schema, trigger_name, action_statement FROM information_schema.triggers \
+    UNION ALL SELECT LOWER(routine_type), routine_schema, routine_name, routine_definition FROM information_schema.routines \
+    ) programs WHERE db NOT IN ('mysql', 'sys')";
 /// Longest time for reading all rows of one table.
 const CHECKSUM_MAX: Duration = Duration::from_secs(600);
 /// Number of tables that a finding names.
@@ -57,33 +61,27 @@ async fn rows(session: &mut Session, statements: &str) -> Result<Vec<Vec<Value>>
     Ok(session.run(statements.as_bytes()).await?.results.pop().unwrap_or_default().rows)
 }
 
-async fn write(session: &mut Session, patience: Duration) -> Result<(), Error> {
-    // A commit can't be interrupted. But the probes that wait behind it for the row end, and so don't pile up.
-    let bounded = |statement: &str| {
-        format!("SET STATEMENT max_statement_time = {} FOR {statement}", patience.as_secs_f64())
-    };
-    match session.run(bounded(COUNT).as_bytes()).await {
-        Ok(answer) if answer.results.iter().any(|result| result.affected > 0) => return Ok(()),
-        Ok(_) => {}
-        Err(Error::Refused { code: NO_SUCH_TABLE, .. }) => {
-            drop(session.run(bounded(MAKE_TABLE).as_bytes()).await?)
-        }
-        Err(error) => return Err(error),
-    }
-    session.run(bounded(MAKE_ROW).as_bytes()).await.map(drop)
+/// A table's definition without its next id, which differs between the nodes.
+fn without_counter(definition: &str) -> String {
+    definition.split(' ').filter(|word| !word.starts_with("AUTO_INCREMENT=")).collect::<Vec<_>>().join(" ")
 }
 
-/// The checksum of each table on one node, after the node has applied all that the others have confirmed.
+/// The checksum and the definition of each table on one node, after the node has applied all that the others have confirmed.
 async fn checksums(port: u16, login: &Login) -> Result<BTreeMap<String, String>, Error> {
     let mut session = Session::open(port, [&login.user, &login.password, ""], CHECKSUM_MAX).await?;
     let mut sums = BTreeMap::new();
     for table in rows(&mut session, USERS_TABLES).await? {
         let name: Vec<String> =
             table.iter().map(|part| format!("`{}`", part.to_string().replace('`', "``"))).collect();
+        let shown =
+            rows(&mut session, &format!("SHOW CREATE TABLE {}", name.join("."))).await?.concat().pop();
+        let definition = shown.map(|text| without_counter(&text.to_string())).unwrap_or_default();
         for row in rows(&mut session, &format!("CHECKSUM TABLE {} EXTENDED", name.join("."))).await? {
-            sums.insert(row[0].to_string(), row[1].to_string());
+            sums.insert(row[0].to_string(), format!("{} {definition}", row[1]));
         }
     }
+    let programs = rows(&mut session, USERS_PROGRAMS).await?;
+    sums.extend(programs.iter().map(|row| (row[0].to_string(), row[1].to_string())));
     session.close().await;
     Ok(sums)
 }
@@ -119,13 +117,7 @@ impl Provider for Galera {
     }
 
     async fn probe(&self, attempt: &Attempt<'_>, node: Option<Slot>) -> Probe {
-        let talk = async {
-            let mut session = attempt.log_in(node).await?;
-            let written = write(&mut session, attempt.patience).await;
-            session.close().await;
-            written
-        };
-        talk.await.map_or_else(|error: Error| Probe::Failed(error.to_string()), |()| Probe::Confirmed)
+        probe::send(attempt, node).await.unwrap_or_else(|error| attempt.of_sql_error(&error))
     }
 
     async fn suspect(&self, attempt: &Attempt<'_>) -> Option<Finding> {
@@ -179,6 +171,11 @@ impl Provider for Galera {
                 found,
                 format!("restart it, which copies all rows from another node: {restart}"),
             ));
+        }
+
+        let barrier = |name: &&str| probe::barrier(ctx, slot, name, health.facts.get(*name)?);
+        if let Some(finding) = ["wsrep_on", "wsrep_reject_queries"].iter().find_map(barrier) {
+            return Some(finding);
         }
 
         if health.fact("wsrep_desync") == "ON" {
@@ -258,8 +255,8 @@ impl Provider for Galera {
             let mut differing = unequal(&first);
             let Some(moving) = differing.keys().next().copied() else {
                 return Ok(Comparison::Equal(format!(
-                    "the rows of {}",
-                    text::counted(first[0].1.len() as u64, "table")
+                    "the rows and definitions of {}",
+                    text::counted(first[0].1.len() as u64, "object")
                 )));
             };
 
@@ -274,11 +271,11 @@ impl Provider for Galera {
 
             let named = differing.keys().take(NAMED_MAX).copied().collect::<Vec<_>>().join(", ");
             let found = format!(
-                "The rows of {slot} differ from another node's in {}: {named}.",
-                text::counted(differing.len() as u64, "table")
+                "The rows or definitions of {slot} differ from another node's in {}: {named}.",
+                text::counted(differing.len() as u64, "object")
             );
             let next = format!(
-                "look for tables that Galera does not replicate, or give the rows of {slot} up: {}",
+                "look for tables and ALTERs that Galera has not replicated, or give the rows of {slot} up: {}",
                 refill(ctx, slot)
             );
             Ok(Comparison::Differ(finding(found, next)))
@@ -296,7 +293,14 @@ impl Sql for Galera {
     async fn session(&self, place: &Place, slot: Slot, patience: Duration) -> Res<Result<SqlSession, Error>> {
         let (port, Login { user, password, database }) =
             (Cluster::load(place)?.block().sql(slot), Login::told(place)?);
-        Ok(Session::open(port, [&user, &password, &database], patience).await.map(SqlSession::MySql))
+        let session = match Session::open(port, [&user, &password, &database], patience).await {
+            // The user needs a session to create it again.
+            Err(Error::Refused { code: UNKNOWN_DATABASE, .. }) => {
+                Session::open(port, [&user, &password, ""], patience).await
+            }
+            opened => opened,
+        };
+        Ok(session.map(SqlSession::MySql))
     }
 
     fn is_strict(&self) -> bool {

@@ -70,6 +70,19 @@ impl Provider for Gluster {
         Probe::Failed(refusal)
     }
 
+    fn dead_end(&self, ctx: &Context, states: &States, slot: Slot) -> Option<Finding> {
+        let report = states.report(Service::Files)?;
+        let has_ended = |slot: &Slot| report.nodes[slot.at()].has_lost_its_brick();
+        let kills = Slot::ALL.into_iter().filter(has_ended).map(|slot| format!("kill {slot}/gluster"));
+        let commands: Vec<String> = kills.chain(["up".to_owned()]).map(|words| ctx.command(&words)).collect();
+        has_ended(&slot).then(|| Finding {
+            about: "files",
+            serious: true,
+            found: format!("The brick of {slot} has ended, and GlusterFS does not start it again."),
+            next: Some(format!("restart GlusterFS there: {}", commands.join(" && "))),
+        })
+    }
+
     fn findings(&self, _: &Context, states: &States) -> Vec<Finding> {
         let is_held =
             states.report(Service::Files).is_some_and(|report| report.nodes.iter().any(|it| it.holds_writes));

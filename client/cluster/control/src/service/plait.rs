@@ -4,14 +4,14 @@ use super::{Access, Cache, Comparison, Files, Provider, Sql, SqlSession, odd_one
 use crate::account::{Account, NodeStatus, statuses};
 use crate::cluster::{Cluster, Login, service_word};
 use crate::context::Context;
-use crate::fail::{Finding, Res};
+use crate::fail::{Fail, Finding, Res};
 use crate::faults;
 use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
 use crate::ops::budget;
 use crate::ops::failover::{self, Moved};
 use crate::ops::{files, findings};
-use crate::ports::Block;
+use crate::ports::{Block, local};
 use crate::real::Service;
 use crate::real::health::Report;
 use crate::slot::Slot;
@@ -19,7 +19,8 @@ use crate::supervise::talk::{NodeState, UnitView};
 use crate::text;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
-use plait_library::{Admin, Error, Policy};
+use plait_library::resp::Answer;
+use plait_library::{Admin, Client, Error, Policy};
 use plait_proto::doors;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -60,6 +61,9 @@ async fn probe_log(attempt: &Attempt<'_>, slot: Slot, service: Service) -> Probe
         Err(why) => return Probe::Failed(format!("{slot}: {why}")),
     };
 
+    if let Some(finding) = budget::exhausted(ctx, &attempt.states.accounts).filter(|_| reply.is_full) {
+        return Probe::Barred(finding);
+    }
     if reply.is_full && service == Service::Files {
         return Probe::Barred(budget::full_tree(ctx, &attempt.states.accounts));
     }
@@ -173,7 +177,7 @@ impl Provider for Store {
     async fn probe(&self, attempt: &Attempt<'_>, node: Option<Slot>) -> Probe {
         let session = match attempt.log_in(node).await {
             Ok(session) => session,
-            Err(error) => return Probe::Failed(error.to_string()),
+            Err(error) => return attempt.of_sql_error(&error),
         };
         let slot = node_of(session.id().unwrap_or_default().into());
         session.close().await;
@@ -182,7 +186,11 @@ impl Provider for Store {
     }
 
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
-        let memory = [findings::of_memory(ctx, &states.accounts), budget::short(ctx, &states.accounts)];
+        let memory = [
+            findings::of_memory(ctx, &states.accounts),
+            budget::exhausted(ctx, &states.accounts).or_else(|| budget::short(ctx, &states.accounts)),
+            budget::old_reader(&states.accounts),
+        ];
         broken_chain(ctx, states).into_iter().chain(memory.into_iter().flatten()).collect()
     }
 
@@ -323,6 +331,30 @@ impl Cache for Keys {
     async fn fail_over(&self, ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
         failover::hand_over(ctx, wanted).await
     }
+
+    async fn reset_login(&self, ctx: &Context) -> Res<()> {
+        let (login, cluster) = (Login::told(&ctx.place)?, Cluster::load(&ctx.place)?);
+        let doors: Vec<_> = cluster.slots().iter().map(|slot| local(cluster.block().grpc(*slot))).collect();
+        let password = Login::of_cache(&ctx.place)?.unwrap_or_default();
+        let rights = ["ACL", "SETUSER", "default", "on", "~*", "&*", "+@all"].map(str::as_bytes);
+        let secret = ["CONFIG", "SET", "requirepass", &password].map(str::as_bytes);
+
+        // Over gRPC, the login of SQL stands for the cache's.
+        let failed =
+            |why: String| Fail::state("the cache's login was not reset", why).next(ctx.command("status"));
+        let answers = Client::new(&doors, &login.user, &login.password).cache(&[&rights, &secret]).await;
+        answers.map_err(|error| failed(error.to_string()))?.into_iter().try_for_each(|answer| match answer {
+            Answer::Error(why) => Err(failed(why)),
+            _ => Ok(()),
+        })
+    }
+
+    fn login_remedy(&self, ctx: &Context) -> String {
+        format!(
+            "give the user `default` its rights and the configured password again: {}",
+            ctx.command("cache --reset-login")
+        )
+    }
 }
 
 #[async_trait]
@@ -345,14 +377,16 @@ impl Provider for Tree {
 
     async fn probe(&self, attempt: &Attempt<'_>, node: Option<Slot>) -> Probe {
         let mut slots = node.map_or_else(|| attempt.states.answering(), |slot| vec![slot]);
-        let full = |slot: &Slot| {
+        let obstacle = |slot: &Slot| {
             let account = &attempt.states.accounts[slot.at()];
-            findings::of_disk(attempt.ctx, account).filter(|_| account.is(|it| it.files_disk_full))
+            let full =
+                findings::of_disk(attempt.ctx, account).filter(|_| account.is(|it| it.files_disk_full));
+            full.or_else(|| findings::of_mount(attempt.ctx, account))
         };
-        let first_full = slots.iter().find_map(full);
-        slots.retain(|slot| full(slot).is_none());
+        let first = slots.iter().find_map(obstacle);
+        slots.retain(|slot| obstacle(slot).is_none());
 
-        match first_full.filter(|_| slots.is_empty()) {
+        match first.filter(|_| slots.is_empty()) {
             Some(finding) => Probe::Barred(finding),
             None => probe_any(attempt, slots, Service::Files).await,
         }

@@ -1,6 +1,6 @@
 //! Redis with Sentinel as the cache.
 
-use super::{Cache, Comparison, Provider, caught_up, odd_one, resp};
+use super::{Cache, Comparison, Provider, caught_up, odd_one, resp, restart_server};
 use crate::context::Context;
 use crate::fail::{Code, Fail, Finding, Res};
 use crate::health::{Attempt, Probe, States};
@@ -80,7 +80,10 @@ impl Provider for Redis {
                     about,
                     serious,
                     found,
-                    next: Some(format!("wait for its end, or restart the server: {}", restart(ctx, slot))),
+                    next: Some(format!(
+                        "wait for its end, or kill the server, which loses the unsaved keys unless a replica has taken over: {}",
+                        restart(ctx, slot)
+                    )),
                 });
             }
             (health.fact("role") == "master" && !health.is_primary).then(|| {
@@ -98,7 +101,13 @@ impl Provider for Redis {
                 }
             })
         };
-        Slot::ALL.into_iter().filter_map(of_server).collect()
+        let loss = self.loss_at_start(ctx, states).map(|found| Finding {
+            about: "cache",
+            serious: false,
+            found,
+            next: None,
+        });
+        Slot::ALL.into_iter().filter_map(of_server).chain(loss).collect()
     }
 
     fn summary(&self, states: &States) -> Vec<String> {
@@ -156,6 +165,27 @@ impl Provider for Redis {
 
 #[async_trait]
 impl Cache for Redis {
+    async fn reset_login(&self, ctx: &Context) -> Res<()> {
+        Err(Fail::state("--reset-login does not work on Redis", "it reads its login when it starts")
+            .next(self.login_remedy(ctx)))
+    }
+
+    fn login_remedy(&self, ctx: &Context) -> String {
+        format!(
+            "undo the change, or {}",
+            restart_server(ctx, Service::Cache, real::cache_primary(&ctx.place))
+        )
+    }
+
+    fn loss_at_start(&self, ctx: &Context, states: &States) -> Option<String> {
+        let slot = real::cache_primary(&ctx.place);
+        let has_ended =
+            states.units.iter().any(|unit| unit.name == format!("{slot}/redis") && !unit.state.up());
+        has_ended.then(|| {
+            format!("Redis on {slot} is still the primary. If it starts before a failover, all copies lose the keys that it has not saved.")
+        })
+    }
+
     async fn fail_over(&self, ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
         let states = States::of(&ctx.place).await?;
         let failed = |code, why: &str| {

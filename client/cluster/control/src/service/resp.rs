@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::fail::Finding;
 use crate::health::{Attempt, Probe};
 use crate::home::Place;
+use crate::ops::budget;
 use crate::ports::local;
 use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors;
@@ -43,8 +44,15 @@ pub(super) async fn probe(attempt: &Attempt<'_>, port: u16, used_bytes: u64) -> 
     };
     match refusal.split(' ').next().unwrap_or_default() {
         "OOM" if refusal.contains("host.memory_bytes_max") => {
-            Probe::Barred(crate::ops::budget::full_cache(attempt.ctx, &attempt.states.accounts))
+            let (ctx, accounts) = (attempt.ctx, &attempt.states.accounts);
+            Probe::Barred(
+                budget::exhausted(ctx, accounts).unwrap_or_else(|| budget::full_cache(ctx, accounts)),
+            )
         }
+        "NOAUTH" | "NOPERM" => lasting(
+            format!("The cache refuses the configured login: {}.", refusal.trim_end_matches('.')),
+            attempt.states.services.cache.login_remedy(attempt.ctx),
+        ),
         "OOM" => Probe::Barred(full(attempt.ctx, used_bytes)),
         "NOREPLICAS" if attempt.states.is_whole() => lasting(
             "The cache refuses writes: it has fewer replicas than min-replicas-to-write.".to_owned(),

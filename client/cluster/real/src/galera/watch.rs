@@ -19,9 +19,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// Flow control counts as holding the writes once it has let nothing commit for this long.
 const HELD_MIN: Duration = Duration::from_secs(1);
-/// The settings on which Galera's promises depend, and the one that takes a server out of service.
-const SETTINGS: [&str; 4] =
-    ["wsrep_desync", "innodb_flush_log_at_trx_commit", "innodb_snapshot_isolation", "wsrep_sync_wait"];
+/// The settings on which Galera's promises depend, and those that refuse clients.
+const SETTINGS: &str = "SHOW GLOBAL VARIABLES WHERE variable_name IN ('innodb_flush_log_at_trx_commit', \
+    'innodb_snapshot_isolation', 'wsrep_sync_wait', 'wsrep_desync', 'wsrep_on', 'wsrep_reject_queries')";
+/// A user's `my.cnf` may have other defaults.
+const SESSION: &str = "SET wsrep_sync_wait = 0, sql_mode = '', wsrep_OSU_method = TOI, autocommit = 1, tx_read_only = 0, \
+    max_statement_time = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, max_session_mem_used = 1 << 40";
 const FACTS: [&str; 12] = [
     "wsrep_cluster_status",
     "wsrep_cluster_size",
@@ -50,11 +53,16 @@ pub struct Watch {
 
 fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
     let fact = |name: &str| facts.get(name).map_or("?", String::as_str);
+    if fact("wsrep_on") == "OFF" {
+        return Health { facts, ..Health::out("has wsrep_on = OFF") };
+    }
+
+    let rejects = fact("wsrep_reject_queries").starts_with("ALL");
     let holds_writes = holds_writes && fact("wsrep_flow_control_active") != "false";
     let (state, component) = (fact("wsrep_local_state_comment"), fact("wsrep_cluster_status"));
     let (is_primary, flow) = (component == "Primary", if holds_writes { ", flow control" } else { "" });
     Health {
-        serves: is_primary && state == "Synced" && fact("wsrep_ready") == "ON",
+        serves: is_primary && state == "Synced" && fact("wsrep_ready") == "ON" && !rejects,
         is_primary,
         holds_writes,
         text: format!("{state}, {component} with {} of 3{flow}", fact("wsrep_cluster_size")),
@@ -97,7 +105,9 @@ impl Watch {
     async fn connect(&self) -> Result<Conn, mysql_async::Error> {
         // The keeper works in the server's directory, because the whole path may be too long for a socket.
         let options = OptsBuilder::default().socket(Some(SOCKET)).user(Some(KEEPER)).pass(Some(&self.secret));
-        Conn::new(options.init(vec!["SET wsrep_sync_wait = 0, sql_mode = ''"])).await
+        // With the first two, the library asks the server nothing before the session is set up.
+        Conn::new(options.max_allowed_packet(Some(1 << 20)).wait_timeout(Some(28_800)).init(vec![SESSION]))
+            .await
     }
 
     async fn ask(&self) -> Result<BTreeMap<String, String>, mysql_async::Error> {
@@ -109,13 +119,7 @@ impl Watch {
         };
         let mut rows: Vec<(String, String)> = connection.query("SHOW GLOBAL STATUS LIKE 'wsrep%'").await?;
         rows.retain(|(name, _)| FACTS.contains(&name.as_str()));
-        for name in SETTINGS {
-            rows.extend(
-                connection
-                    .query_first::<(String, String), _>(format!("SHOW GLOBAL VARIABLES LIKE '{name}'"))
-                    .await?,
-            );
-        }
+        rows.extend(connection.query::<(String, String), _>(SETTINGS).await?);
         *kept = Some(connection);
         Ok(rows.into_iter().collect())
     }

@@ -3,7 +3,7 @@
 //! A call to the mount can block until GlusterFS gives up on a silent brick, so a thread of its own makes them.
 
 use super::brick::missed;
-use crate::health::{Health, REACHES};
+use crate::health::{BRICK_ENDED, Health, REACHES};
 use crate::keeper::{Keeper, text_of};
 use plait_supervisor::events::Trouble;
 use plait_supervisor::fail::Res;
@@ -17,6 +17,10 @@ use std::time::{Duration, Instant};
 const LOOK_EVERY: Duration = Duration::from_millis(300);
 /// A mount that has not answered for this long counts as waiting, at a timing scale of 1.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
+/// No cut comes between a mount and its own brick. So that brick has ended if so many looks in a row miss it. One that has
+/// never answered gets more time to start.
+const MISSES_MAX: u32 = 30;
+const FIRST_MISSES_MAX: u32 = 200;
 const SHARED: [&str; 6] = ["var", "pub", "pub/media", "pub/static", "app", "app/etc"];
 
 #[derive(Clone)]
@@ -91,8 +95,14 @@ impl Watch {
             while !(watch.look(&point).is_primary && SHARED.iter().all(make)) {
                 std::thread::sleep(LOOK_EVERY);
             }
+            let mut misses_left = FIRST_MISSES_MAX;
             loop {
-                let health = watch.look(&point);
+                let mut health = watch.look(&point);
+                let has_own = health.fact(REACHES).contains(&watch.slot.to_string());
+                misses_left = if has_own { MISSES_MAX } else { misses_left.saturating_sub(1) };
+                if misses_left == 0 {
+                    health.facts.insert(BRICK_ENDED.to_owned(), true.to_string());
+                }
                 *watch.seen.lock().expect("no holder panics") = Some((Instant::now(), health));
                 std::thread::sleep(LOOK_EVERY);
             }

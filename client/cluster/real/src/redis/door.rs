@@ -24,8 +24,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const ASK_MAX: Duration = Duration::from_millis(400);
 /// Longest wait of a new connection for a primary.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-const FACTS: [&str; 9] = [
+const FACTS: [&str; 11] = [
     "role",
+    "master_link_down_since_seconds",
+    "master_sync_in_progress",
     "master_host",
     "master_link_status",
     "master_repl_offset",
@@ -87,7 +89,11 @@ async fn ask(keeper: &Keeper, door: &Door, words: &[&str]) -> Option<String> {
         let mut server =
             AsyncConnection::open(address(keeper.slot, keeper.block.port(door, keeper.slot))).await?;
         if let Some(password) = keeper.settings.cache_password() {
-            server.ask(&["AUTH", &password]).await?;
+            let login = server.ask(&["AUTH", &password]).await?;
+            // The server closes the connection after this answer.
+            if matches!(&login, Answer::Error(why) if why.contains("max number of clients")) {
+                return Ok(login);
+            }
         }
         server.ask(words).await
     };

@@ -1,6 +1,7 @@
 //! Prints a run in readable form: the plan, the story (event log), the verdict, and the command to reproduce
 //! the run.
 
+use plait_control::text::counted;
 use plait_world::plan::{FaultKind, PROFILES, Plan, Point};
 use plait_world::run::{Report, Verdict};
 use plait_world::world::story::{Level, Line};
@@ -30,7 +31,12 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
         if plan.is_endless() { report.simulated_ms } else { plan.span_ms } / 1000
     );
     for load in &plan.loads {
-        println!("  {} clients: {} over {} keys", load.clients, load.kind, load.keys);
+        println!(
+            "  {}: {} over {}",
+            counted(load.clients.into(), "client"),
+            load.kind,
+            counted(load.keys.into(), "key")
+        );
     }
     for fault in &plan.faults {
         println!(
@@ -68,13 +74,13 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
     if report.verdict == Verdict::Valid {
         let c = &report.counts;
         println!(
-            "  healed after {} ms; {} frames, {} syncs, {} deaths, {} checkpoints, {} snapshots; {} chains, {} acknowledgements, {} leases checked",
+            "  healed after {} ms; {} frames, {} syncs, {}, {}, {}; {} chains, {} acknowledgements, {} leases checked",
             c.healed_after_ms,
             c.frames,
             c.syncs,
-            c.deaths,
-            c.checkpoints,
-            c.snapshots,
+            counted(c.deaths, "death"),
+            counted(c.checkpoints, "checkpoint"),
+            counted(c.snapshots, "snapshot"),
             c.chains_compared,
             c.acks_checked,
             c.leases_seen

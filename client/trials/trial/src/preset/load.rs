@@ -93,7 +93,7 @@ pub async fn load(
         let trial = Trial::begin(ctx, Setup { name, processes: clients + 3, ..Setup::default() })?;
         let note = |end: &plait_load::End| audit.borrow_mut().note(end);
         let looks = join_all((0..3).map(|node| look(&trial, &load, node, &audit, &wrong)));
-        let text = format!("{clients} clients for {}", text::span(span));
+        let text = format!("{} for {}", text::counted(clients as u64, "client"), text::span(span));
         trial.run_for(text, span, async { tokio::join!(load.run(&trial, &note), looks) }).await;
 
         let (ctx, [tally, looks]) = (&ctx.after_cancellation(), [ALL, LOOKS].map(|label| trial.ledger.tally(label)));

@@ -5,6 +5,7 @@ use crate::config;
 use crate::drive::Shortcut;
 use plait_base::{Bytes, Mono};
 use plait_mount::{Backend, Mount, Options, Then};
+use plait_proto::status::MOUNT_LOST;
 use plait_replica::tree::{Answer, Part, Query, Request, Stale};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -45,7 +46,8 @@ impl Mounted {
 
     /// Where the files are mounted, or the reason why they are not.
     pub fn place(&self) -> Result<PathBuf, String> {
-        self.0.as_ref().map(|mount| mount.directory().to_owned()).map_err(Clone::clone)
+        let mount = self.0.as_ref().map_err(Clone::clone)?;
+        if mount.has_ended() { Err(MOUNT_LOST.to_owned()) } else { Ok(mount.directory().to_owned()) }
     }
 
     pub fn invalidate(&self, stale: Stale) {

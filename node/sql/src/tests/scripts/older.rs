@@ -101,3 +101,21 @@ fn older_nodes_get_no_operation_that_they_cannot_read() {
         assert_eq!((alter.def.clock, alter.def.rebuilds), (None, false), "{text}");
     }
 }
+
+#[test]
+fn a_column_that_becomes_auto_increment_gets_ids_once_all_nodes_give_them() {
+    let mut node = Node::of_first_rules(1000);
+    let modified = |node: &mut Node, id: &str| {
+        rows(node, "DROP TABLE IF EXISTS t");
+        rows(node, "CREATE TABLE t (id INT)");
+        rows(node, &format!("INSERT INTO t VALUES ({id})"));
+        node.told("s", "ALTER TABLE t MODIFY id INT AUTO_INCREMENT PRIMARY KEY");
+        node.told("s", "SELECT id FROM t").lines().last().unwrap().to_owned()
+    };
+
+    node.apply(&Op::Edit(Versions { rules: 3, ..Versions::BUILD }.first_agreement()).encode());
+    assert_eq!([modified(&mut node, "0"), modified(&mut node, "NULL")], ["= 0", "= NULL"]);
+
+    let mut node = Node::new(1000);
+    assert_eq!([modified(&mut node, "0"), modified(&mut node, "NULL")], ["= 1", "= 1"]);
+}
