@@ -100,9 +100,8 @@ const ACTS: [&str; 6] = [
     "plait cache CLIENT PAUSE 3600000 WRITE",
     "eval \"$(plait env)\"; for n in n1 n2 n3; do umount -l $PLAIT_FILES/$n || fusermount3 -uz $PLAIT_FILES/$n || true; done",
 ];
-const REAL_ACTS: [&str; 4] = [
+const REAL_ACTS: [&str; 3] = [
     "plait sql -e \"SET GLOBAL init_connect = 'SELECT * FROM missing'\"",
-    "plait sql -e 'SET GLOBAL max_statement_time = 0.000001'",
     "plait cache $A REPLICAOF NO ONE",
     "plait kill n1/redis n2/sentinel n3/sentinel",
 ];

@@ -153,6 +153,9 @@ impl Session {
         use crate::session::work::WaitsFor;
         match self.job.as_ref().map(|job| &job.phase) {
             _ if self.awaits_lease() => "Waiting for a lease",
+            _ if self.job.as_ref().is_some_and(|job| job.lacks_memory_since.is_some()) => {
+                "Waiting for memory"
+            }
             Some(Phase::Work(working)) if matches!(working.waits_for, WaitsFor::Memory(_)) => {
                 "Waiting for memory"
             }

@@ -36,7 +36,7 @@ pub(crate) struct Job {
     /// The time since which a statement has waited for a lease.
     pub(super) lease_missed: Option<Mono>,
     /// The time at which its COMMIT first waited for memory.
-    pub(super) lacks_memory_since: Option<plait_base::Mono>,
+    pub(crate) lacks_memory_since: Option<plait_base::Mono>,
 }
 
 /// The source of the next action.

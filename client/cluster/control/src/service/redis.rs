@@ -89,16 +89,14 @@ impl Provider for Redis {
             (health.fact("role") == "master" && !health.is_primary).then(|| {
                 let found =
                     format!("Redis on {slot} is a second primary. The writes that it confirms will be lost.");
-                Finding {
-                    about,
-                    serious,
-                    found,
-                    next: Some(format!(
-                        "let the Sentinels make it a replica: {} && {}",
-                        ctx.command("heal"),
-                        ctx.command("up")
-                    )),
-                }
+                let [heal, kill, up] =
+                    ["heal", &format!("kill {slot}/redis"), "up"].map(|words| ctx.command(words));
+                // Under CLIENT PAUSE, the commands of the Sentinels wait too.
+                let next = match health.number("blocked_clients") {
+                    Some(1..) => format!("restart it as a replica: {heal} && {kill} && {up}"),
+                    _ => format!("let the Sentinels make it a replica: {heal} && {up}"),
+                };
+                Finding { about, serious, found, next: Some(next) }
             })
         };
         let loss = self.loss_at_start(ctx, states).map(|found| Finding {

@@ -24,8 +24,9 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const ASK_MAX: Duration = Duration::from_millis(400);
 /// Longest wait of a new connection for a primary.
 const WAIT_MAX: Duration = Duration::from_secs(10);
-const FACTS: [&str; 11] = [
+const FACTS: [&str; 12] = [
     "role",
+    "blocked_clients",
     "master_link_down_since_seconds",
     "master_sync_in_progress",
     "master_host",
