@@ -31,6 +31,8 @@ const LINE_PERCENT: u64 = 70;
 const CRITICAL_PERCENT: u64 = 15;
 /// The data may not grow once the memory that stays has reached the line, or this share with the gaps between its blocks.
 const EXHAUSTED_PERCENT: u64 = 90;
+/// The program and its work take most of a small budget. So its data may grow until this much is allocated, or all of it.
+const EXHAUSTED_BYTES_MIN: u64 = 96 << 20;
 /// Gaps between the allocator's blocks are of use only to small blocks. Beyond this share, they count as used.
 const GAPS_PERCENT: u64 = 5;
 /// A request is modest, and is never refused, if it holds at most one such part of the budget.
@@ -149,7 +151,10 @@ impl Budget {
         let Reading { allocated, footprint } = (account.gauge)();
         let (usable, transient) = (usable(account.bytes), account.transient.load(Relaxed));
 
-        allocated > MOUNT_BYTES + transient + percent(usable, LINE_PERCENT)
+        let allocated_max =
+            (MOUNT_BYTES + percent(usable, LINE_PERCENT)).max(EXHAUSTED_BYTES_MIN.min(account.bytes));
+
+        allocated > allocated_max + transient
             || footprint > PROGRAM_BYTES + transient + percent(usable, EXHAUSTED_PERCENT)
     }
 

@@ -93,7 +93,7 @@ fn words_defaults_and_plans_keep_to_the_limit_and_a_full_store_is_restored_under
     assert_eq!(first_error(&mut client, add).0, 1114);
     assert_no_node_has_ended(&cluster);
 
-    if plait_tests::need::program("restic") {
+    if plait_tests::need::on_path("restic") {
         cluster
             .shell(&format!(
                 "plait backup create && ulimit -d {SMALL_KIB} && plait backup restore latest --replace"
