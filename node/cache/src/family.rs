@@ -35,7 +35,7 @@ mod transactions;
 use crate::command::Row;
 
 /// The commands, with the groups in which Redis documents them.
-pub(crate) const ALL: &[(&str, &[Row])] = &[
+pub(crate) static ALL: &[(&str, &[Row])] = &[
     ("string", strings::ROWS),
     ("bitmap", bits::ROWS),
     ("hyperloglog", hyperloglog::ROWS),
