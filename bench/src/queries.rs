@@ -107,6 +107,9 @@ async fn measure(ctx: &Ctx, args: &Args, set: Set, script: &Script, sides: &mut 
         }
         conn.query_drop(format!("ANALYZE TABLE {}", script.tables().join(", "))).await.map_err(failed)?;
     }
+    // Both systems still write the new rows to their disks, which would delay the first queries.
+    crate::sql::settle().await;
+
     let mut queries = Vec::new();
     for (name, query) in &script.queries {
         let (mut times, mut answers) = ([Vec::new(), Vec::new()], [Vec::<Vec<Value>>::new(), Vec::new()]);

@@ -67,6 +67,7 @@ struct Keyed(u64);
 
 impl BuildHasher for Keyed {
     type Hasher = Mixer;
+    #[inline]
     fn build_hasher(&self) -> Mixer {
         Mixer(self.0)
     }
@@ -79,11 +80,11 @@ struct Mixer(u64);
 impl Hasher for Mixer {
     #[inline]
     fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            self.write_u64(u64::from_le_bytes(word));
+        let (words, rest) = bytes.as_chunks();
+        for word in words {
+            self.write_u64(u64::from_le_bytes(*word));
         }
+        self.write_u64(rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)));
         self.write_u64(bytes.len() as u64);
     }
 
@@ -93,7 +94,13 @@ impl Hasher for Mixer {
     }
 
     #[inline]
+    fn write_usize(&mut self, word: usize) {
+        self.write_u64(word as u64);
+    }
+
+    #[inline]
     fn finish(&self) -> u64 {
-        crate::draw::draw(self.0, 0, 0, 0)
+        let wide = u128::from(self.0) * 0x9e37_79b9_7f4a_7c15;
+        (wide >> 64) as u64 ^ wide as u64
     }
 }

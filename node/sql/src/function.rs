@@ -207,6 +207,9 @@ impl Cx<'_> {
 
     /// An argument as an integer; `None` for NULL.
     fn int(&self, arg: &Datum) -> Result<Option<i64>, Error> {
+        if let Datum::Int(n) = arg {
+            return Ok(Some(*n));
+        }
         let nearest = |n: f64| if n < 0.0 { i64::MIN } else { i64::MAX };
         Ok(self.number(arg)?.map(|n| n.to_i64().unwrap_or_else(|| nearest(n.to_f64()))))
     }

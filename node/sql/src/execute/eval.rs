@@ -58,7 +58,7 @@ fn borrow<'a>(datum: &'a Datum<'static>) -> Datum<'a> {
 }
 
 impl Expr {
-    #[inline]
+    #[inline(always)]
     pub fn eval<'a, S: Surroundings>(&'a self, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
         match &self.op {
             Op::Column(id) => Ok(Datum::of(&row[*id])),
@@ -67,6 +67,7 @@ impl Expr {
         }
     }
 
+    #[inline(never)]
     fn operate<'a, S: Surroundings>(&'a self, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
         let args = &self.args[..];
         s.checks().steps(1 + args.len().min(3));
@@ -384,6 +385,11 @@ pub fn called<'a, S: Surroundings>(
     row: &'a [Value],
     s: &mut S,
 ) -> Evaluated<'a> {
-    let values = values(args, row, s)?;
-    Ok(call.of(&values, s.checks())?)
+    // Few arguments need no allocation.
+    Ok(match args {
+        [a] => call.of(&[a.eval(row, s)?], s.checks())?,
+        [a, b] => call.of(&[a.eval(row, s)?, b.eval(row, s)?], s.checks())?,
+        [a, b, c] => call.of(&[a.eval(row, s)?, b.eval(row, s)?, c.eval(row, s)?], s.checks())?,
+        _ => call.of(&values(args, row, s)?, s.checks())?,
+    })
 }

@@ -62,13 +62,14 @@ impl Window {
 
     fn gather(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<(), Stop> {
         let plan = Arc::clone(&self.plan);
+        let mut keys = [Vec::new(), Vec::new()];
         loop {
             match self.ahead.take() {
                 Some(values) => plan.columns.iter().zip(values).for_each(|(id, value)| row[*id] = value),
                 None if self.input.next(cx, row)? => {}
                 None => break self.ended = true,
             }
-            let mut keys = [Vec::new(), Vec::new()];
+            keys.iter_mut().for_each(Vec::clear);
             push_keys(&plan.window.partition, row, cx.checks, &mut keys[0])?;
             push_keys(&plan.window.order, row, cx.checks, &mut keys[1])?;
             if !self.peers.is_empty() && keys[0] != self.keys[0] {
@@ -83,7 +84,7 @@ impl Window {
                 self.starts.push((self.peers.len(), number));
             }
             self.peers.push(self.starts.len() as u32 - 1);
-            self.keys = keys;
+            std::mem::swap(&mut self.keys, &mut keys);
             cx.checks.reads(self.rows.push(plan.columns.iter().map(|id| &row[*id]))?);
         }
         self.tallies = plan.window.calls.iter().map(|call| (Tally::new(&call.of.fold), 0..0)).collect();
@@ -136,7 +137,7 @@ impl Window {
         cx: &mut Cx<'_, '_>,
         row: &mut [Value],
     ) -> Result<Value, Stop> {
-        let plan = Arc::clone(&self.plan);
+        let plan = &*self.plan;
         let call = &plan.window.calls[number];
         let (all, own, frame) = (self.peers.len(), self.peers[at] as usize, self.frame(call, at));
         let double = |n: f64| Datum::Double(n).into_value();

@@ -4,13 +4,14 @@
 //! Not here: paths (`path`), and functions that change a document (`edit`).
 
 mod edit;
+mod member;
 mod path;
 
 use super::{
     ANY, Checks, Cx, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Yielded, Yields, chars, like, or_null,
     row, wrong_count,
 };
-use path::Path;
+use path::{Leg, Path};
 use plait_store::value::json::{DEPTH_MAX, measure, validate};
 use plait_store::{ColumnType, Datum, Decimal, Error, Form};
 use serde_json::{Map, Value as Json};
@@ -97,12 +98,22 @@ fn too_deep() -> Error {
 
 /// Parses argument `at` of the function `name`.
 fn parse(text: &str, at: usize, name: impl Fn() -> String, checks: &Checks) -> Result<Json, Error> {
+    parse_with(text, at, name, checks, |text| serde_json::from_str(text))
+}
+
+fn parse_with<T>(
+    text: &str,
+    at: usize,
+    name: impl Fn() -> String,
+    checks: &Checks,
+    read: impl FnOnce(&str) -> serde_json::Result<T>,
+) -> Result<T, Error> {
     let (depth, values) = measure(text);
     if depth > DEPTH_MAX {
         return Err(too_deep());
     }
     checks.made(values * VALUE_BYTES)?;
-    serde_json::from_str(text).map_err(|why| {
+    read(text).map_err(|why| {
         refuse(
             3141,
             "22032",
@@ -173,6 +184,10 @@ fn write(json: &Json, out: &mut String) {
             }
             out.push('}');
         }
+        Json::String(text) if text.bytes().all(|byte| byte >= b' ' && byte != b'"' && byte != b'\\') => {
+            out.reserve(text.len() + 2);
+            out.extend(["\"", text, "\""]);
+        }
         scalar => *out += &scalar.to_string(),
     }
 }
@@ -240,7 +255,24 @@ fn keys<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 }
 
 /// One path without wildcards gives its value. Otherwise the values form an array.
+/// The path of a call with a document and one path, if that has only keys.
+fn sole_member(args: &[Datum]) -> Option<Path> {
+    let [_, path] = args else { return None };
+    Path::of(path).ok()?.filter(|path| path.0.iter().all(|leg| matches!(leg, Leg::Key(_))))
+}
+
+fn member_at(document: &Datum, path: &Path, cx: &Cx) -> Result<Option<Json>, Error> {
+    let Some(text) = document.to_text() else { return Ok(None) };
+    parse_with(&text, 0, || cx.name(), cx, |text| member::find(text, &path.0))
+}
+
 fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
+    if let Some(path) = sole_member(args) {
+        let mut out = String::new();
+        write(&or_null!(member_at(&args[0], &path, cx)?), &mut out);
+        return if out.len() > TEXT_BYTES_MAX { cx.too_long() } else { Ok(Datum::text(out)) };
+    }
+
     let (root, mut steps) = (or_null!(document(args, 0, cx)?), Steps(0, cx));
     let (mut out, mut several) = (String::new(), args.len() > 2);
     for path in &args[1..] {
@@ -258,9 +290,12 @@ fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 }
 
 fn value_at<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let root = or_null!(document(args, 0, cx)?);
-    Ok(match or_null!(target(&root, args.get(1), cx)?) {
-        Json::String(text) => Datum::text(text.clone()),
+    let found = match sole_member(args) {
+        Some(path) => member_at(&args[0], &path, cx)?,
+        None => target(&or_null!(document(args, 0, cx)?), args.get(1), cx)?.cloned(),
+    };
+    Ok(match or_null!(found) {
+        Json::String(text) => Datum::text(text),
         Json::Null | Json::Array(_) | Json::Object(_) => Datum::Null,
         scalar => Datum::text(scalar.to_string()),
     })
@@ -271,7 +306,7 @@ fn unquote<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     if text.len() < 2 || !text.starts_with('"') || !text.ends_with('"') {
         return Ok(Datum::text(text.into_owned()));
     }
-    Ok(Datum::text(or_null!(parse(&text, 0, || cx.name(), cx)?.as_str()).to_owned()))
+    parse_with(&text, 0, || cx.name(), cx, |text| serde_json::from_str::<String>(text)).map(Datum::text)
 }
 
 fn object<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {

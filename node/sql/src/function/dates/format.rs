@@ -61,7 +61,10 @@ fn of_moment<'a>(at: Moment, format: &Datum, cx: &Cx) -> Evaluated<'a> {
 /// The result is NULL if the format asks for a part that the value lacks.
 fn formatted<'a>(date: Option<Date>, time: Time, format: &Datum, cx: &Cx) -> Evaluated<'a> {
     let format = or_null!(format.to_text().filter(|format| !format.is_empty()));
-    let (mut out, mut rest) = (String::from(if time.0 < 0 { "-" } else { "" }), format.chars());
+    let mut out = String::with_capacity(format.len() + 8);
+    out.push_str(if time.0 < 0 { "-" } else { "" });
+
+    let mut rest = format.chars();
     while let Some(c) = rest.next() {
         match if c == '%' { rest.next() } else { None } {
             Some(what) => or_null!(push_part(&mut out, what, date, time)),
@@ -74,27 +77,37 @@ fn formatted<'a>(date: Option<Date>, time: Time, format: &Datum, cx: &Cx) -> Eva
     Ok(Datum::text(out))
 }
 
+/// Like the format `{:02}`, which takes several times as long.
+fn two_digits(out: &mut String, number: i64) -> std::fmt::Result {
+    match u8::try_from(number) {
+        Ok(small @ ..100) => {
+            [small / 10, small % 10].into_iter().try_for_each(|digit| out.write_char((b'0' + digit).into()))
+        }
+        _ => write!(out, "{number:02}"),
+    }
+}
+
 fn push_part(out: &mut String, what: char, date: Option<Date>, time: Time) -> Option<()> {
     let ((year, month, day), (hour, minute, second, micros)) = (date.unwrap_or_default(), time.parts());
     let (twelve, half) = ((hour + 11) % 12 + 1, if hour % 24 < 12 { "AM" } else { "PM" });
     let real = date.filter(|_| month > 0 && day > 0);
     let written = match what {
-        'Y' => write!(out, "{year:04}"),
+        'Y' => two_digits(out, year / 100).and_then(|()| two_digits(out, year % 100)),
         'y' => write!(out, "{:02}", year % 100),
-        'm' => write!(out, "{month:02}"),
+        'm' => two_digits(out, month),
         'c' => write!(out, "{month}"),
         'M' => out.write_str(month_name(month)?),
         'b' => out.write_str(&month_name(month)?[..3]),
-        'd' => write!(out, "{day:02}"),
+        'd' => two_digits(out, day),
         'e' => write!(out, "{day}"),
         'D' => out.write_str(&ordinal(date?.2)),
         'j' => write!(out, "{:03}", day_number(real?) - days(year, 1, 1) + 1),
-        'H' => write!(out, "{hour:02}"),
+        'H' => two_digits(out, hour),
         'k' => write!(out, "{hour}"),
         'h' | 'I' => write!(out, "{twelve:02}"),
         'l' => write!(out, "{twelve}"),
-        'i' => write!(out, "{minute:02}"),
-        's' | 'S' => write!(out, "{second:02}"),
+        'i' => two_digits(out, minute),
+        's' | 'S' => two_digits(out, second),
         'f' => write!(out, "{micros:06}"),
         'p' => out.write_str(half),
         'r' => write!(out, "{twelve:02}:{minute:02}:{second:02} {half}"),
