@@ -218,6 +218,11 @@ impl Packs {
             index.insert(*name, place);
             self.unsynced.push(*name);
         }
+        drop(index);
+
+        for (name, bytes) in &new {
+            self.reader.note_blocks(name, bytes);
+        }
         Ok(())
     }
 

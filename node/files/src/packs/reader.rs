@@ -1,7 +1,7 @@
 //! Reads chunks from the packs, on any thread, and verifies each read.
 //!
-//! A chunk is compared with its name when it is first read. Parts of a large chunk are then verified by checksums of
-//! their blocks, so that a small read does not cost the whole chunk.
+//! A chunk is compared with its name. A large one that this process has written or read before is verified by checksums of
+//! its blocks instead, which is faster, and lets a small read leave out the rest of the chunk.
 
 use super::index::{Index, Place};
 use super::record::{HEADER_BYTES, Header};
@@ -129,29 +129,56 @@ impl Reader {
             return Ok(());
         }
         let bytes = self.whole(name)?;
+        self.note_blocks(name, &bytes);
+        out.copy_from_slice(bytes.get(from..from + out.len()).ok_or(Unread::Missing)?);
+        Ok(())
+    }
+
+    /// Keeps the checksums of a stored chunk's blocks. `bytes` must be known to match the name.
+    pub(super) fn note_blocks(&self, name: &Digest, bytes: &[u8]) {
         if bytes.len() > BLOCK_BYTES {
-            let sums = block_sums(&bytes).collect();
+            let sums = block_sums(bytes).collect();
             let mut index = self.index_mut();
             if index.chunks.contains_key(name) {
                 index.block_sums.insert(*name, sums);
             }
         }
-        out.copy_from_slice(bytes.get(from..from + out.len()).ok_or(Unread::Missing)?);
-        Ok(())
     }
 
     /// Reads only the blocks of a chunk that `out` needs. Returns `None` if they can't be verified.
-    fn read_blocks(&self, name: &Digest, from: usize, out: &mut [u8]) -> Option<()> {
+    fn read_blocks(&self, name: &Digest, mut from: usize, mut out: &mut [u8]) -> Option<()> {
         let (sums, (file, place)) = {
             let index = self.index();
             (index.block_sums.get(name)?.clone(), index.locate(name)?)
         };
-        let start = from - from % BLOCK_BYTES;
-        let end = (from + out.len()).next_multiple_of(BLOCK_BYTES).min(place.bytes as usize);
-        let mut blocks = vec![0; end.checked_sub(start)?];
-        file.read(place.start() + start as u64, &mut blocks).ok()?;
-        out.copy_from_slice(blocks.get(from - start..from - start + out.len())?);
-        block_sums(&blocks).zip(&sums[start / BLOCK_BYTES..]).all(|(found, sum)| found == *sum).then_some(())
+        let size = place.bytes as usize;
+        if from + out.len() > size {
+            return None;
+        }
+        let read = |start: usize, blocks: &mut [u8]| {
+            file.read(place.start() + start as u64, blocks).ok()?;
+            block_sums(blocks)
+                .zip(&sums[start / BLOCK_BYTES..])
+                .all(|(found, sum)| found == *sum)
+                .then_some(())
+        };
+
+        // Whole blocks are read into their place, and the two at the ends through a copy.
+        while !out.is_empty() {
+            let skipped = from % BLOCK_BYTES;
+            let mut length = out.len() - out.len() % BLOCK_BYTES;
+            if skipped == 0 && length > 0 {
+                read(from, &mut out[..length])?;
+            } else {
+                let mut block = vec![0; BLOCK_BYTES.min(size - (from - skipped))];
+                read(from - skipped, &mut block)?;
+                length = out.len().min(block.len() - skipped);
+                out[..length].copy_from_slice(&block[skipped..][..length]);
+            }
+            from += length;
+            out = &mut out[length..];
+        }
+        Some(())
     }
 }
 
