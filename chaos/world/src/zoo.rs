@@ -125,6 +125,8 @@ impl Bug {
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::ProbeSkipsLog => &["probe"],
                 O::LagNotTold | O::LagNotRelayed => &["log"],
+                O::FixedCheckpointInterval => &["cost"],
+                O::ReplayDropsEntry => &["chain"],
                 O::NameUsedTwice => &["names"],
                 O::CutAtNewest => &["open"],
                 O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
@@ -212,6 +214,7 @@ impl Bug {
             }
             Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
             Bug::Order(order::Bug::LagNotTold | order::Bug::LagNotRelayed) => "floods",
+            Bug::Order(order::Bug::FixedCheckpointInterval | order::Bug::ReplayDropsEntry) => "large-cache",
             Bug::Order(order::Bug::LeaseByCommit | order::Bug::UnfinishedEntryExpires) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(

@@ -66,7 +66,8 @@ impl Plain {
 
 /// Encodes rows for a plain file.
 pub fn block<'a>(rows: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Bytes {
-    let mut w = Writer::new();
+    let rows = Vec::from_iter(rows);
+    let mut w = Writer::with_capacity(rows.iter().map(|(key, value)| key.len() + value.len() + 8).sum());
     for (key, value) in rows {
         w.bytes(key).bytes(value);
     }

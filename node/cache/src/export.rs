@@ -133,6 +133,16 @@ impl Rows<'_> {
         self.chunk.rows.push((key, Some(value)));
     }
 
+    /// Adds a whole entry, as [`value`](Self::value) does. One that fits a piece is copied only once.
+    fn entry(&mut self, key: &Bytes, entry: &Entry) -> Option<(Bytes, usize)> {
+        let piece = encode_piece(entry);
+        if piece.len() > 1 + PIECE_BYTES {
+            return self.value(key, piece.slice(1..), 0);
+        }
+        self.push(key.clone(), piece);
+        None
+    }
+
     /// Adds a value, starting at byte `from`. If the chunk fills up first, returns the value and the offset at
     /// which to continue.
     fn value(&mut self, key: &Bytes, whole: Bytes, from: usize) -> Option<(Bytes, usize)> {
@@ -189,7 +199,7 @@ impl Export {
                 continue;
             }
             let key = self.row_key(place, name);
-            if let Some((whole, piece)) = rows.value(&key, encode(entry), 0) {
+            if let Some((whole, piece)) = rows.entry(&key, entry) {
                 self.encoded = Some((key, whole));
                 return Some(Cursor { phase: 0, place, left, name: Some(name), piece }.encode());
             }
@@ -204,7 +214,7 @@ impl Export {
         for (name, entry) in self.saved[place].range::<[u8], _>((from, Bound::Unbounded)) {
             let Some(entry) = entry else { continue };
             let key = self.row_key(place, name);
-            let rest = rows.value(&key, encode(entry), 0);
+            let rest = rows.entry(&key, entry);
             let piece = rest.as_ref().map_or(0, |(_, piece)| *piece);
             if piece > 0 || rows.is_full() {
                 let next = Cursor { phase: 1, place, left: 0, name: Some(name), piece }.encode();
@@ -263,13 +273,14 @@ impl Export {
         }
         let db = self.flushed[place].as_deref().unwrap_or(live);
         let saved = self.saved[place].get(name).map(Option::as_ref);
-        saved.unwrap_or_else(|| db.get(name)).map(encode)
+        saved.unwrap_or_else(|| db.get(name)).map(|entry| encode_piece(entry).slice(1..))
     }
 }
 
-fn encode(entry: &Entry) -> Bytes {
+/// Encodes an entry behind the mark of a last piece.
+fn encode_piece(entry: &Entry) -> Bytes {
     let mut w = Writer::with_capacity(entry.size);
-    w.varint(entry.expires);
+    w.bool(false).varint(entry.expires);
     entry.value.encode(&mut w);
     w.finish()
 }

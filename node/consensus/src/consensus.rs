@@ -191,6 +191,8 @@ impl Consensus {
         fn applied_in(&self, room: Room) -> Index;
         /// True if a membership change is committed, but some room has not yet applied the log that far.
         fn is_changing(&self) -> bool;
+        /// True while a start applies entries that did not fit into memory. The node takes no part until then.
+        fn is_replaying(&self) -> bool;
         /// Index of the first entry in the log.
         fn first_index(&self) -> Index;
         /// Index of the last entry in this node's log.

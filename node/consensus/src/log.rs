@@ -4,7 +4,7 @@
 //! follower needs them. Raft is first told that they are not available yet ([`Log::take_wanted`]), and asks
 //! again once they have been read ([`Log::offer`]).
 //! Invariant: an entry stays in memory until it is both applied and durable on this node. Until then, Raft
-//! reads the entry synchronously and cannot wait for the disk.
+//! reads the entry synchronously and cannot wait for the disk. The one exception is a start (`group::replay`).
 
 use crate::wal::{HardState, Location, LogEntry};
 use plait_base::{Index, Mono, Term};
@@ -174,8 +174,14 @@ impl Log {
 
     /// At start: entries up to `index` do not count as appended, because they are in the checkpoint.
     pub fn count_after(&mut self, index: Index) {
-        let after = self.recent.iter().filter(|recent| recent.entry.index > index.0);
-        self.appended_bytes = after.map(|recent| size(&recent.entry)).sum();
+        self.appended_bytes = self.bytes_after(index);
+    }
+
+    /// At start: adds an entry that stays on disk. No entry may be in memory yet.
+    pub fn push_stored(&mut self, term: Term, location: Location) {
+        assert!(self.recent.is_empty(), "the entries in memory are the newest");
+        let end = self.end_of(self.last()) + location.entry_bytes() + ENTRY_OVERHEAD_BYTES;
+        self.stored.push_back(Stored { term, location, end });
     }
 
     pub fn term_at(&self, index: Index) -> Option<Term> {
@@ -270,21 +276,26 @@ impl Log {
         // Drop requests for entries that have been removed from the log. Raft asks again with the next heartbeat,
         // and then sends a snapshot.
         wanted.retain(|from, _| *from >= first);
-        let mut ranges = Vec::new();
+        let mut new = Vec::new();
         for (from, wanted) in wanted.iter_mut().filter(|(_, wanted)| !wanted.asked) {
             wanted.asked = true;
-            let mut locations: Vec<Location> = Vec::new();
-            for Stored { location, .. } in self.stored.range((from.0 - first.0) as usize..) {
-                let begin = *locations.first().unwrap_or(location);
-                let fits = begin.file() == location.file() && location.end() - begin.at() <= bytes_max;
-                if !fits && !locations.is_empty() {
-                    break;
-                }
-                locations.push(*location);
-            }
-            ranges.push(Range { first: *from, locations });
+            new.push(*from);
         }
-        ranges
+        new.into_iter().map(|from| self.range(from, bytes_max)).collect()
+    }
+
+    /// The entries from `first` on that one read of `bytes_max` bytes can fetch, and at least one.
+    pub fn range(&self, first: Index, bytes_max: u64) -> Range {
+        let mut locations: Vec<Location> = Vec::new();
+        for Stored { location, .. } in self.stored.range((first.0 - self.first().0) as usize..) {
+            let begin = *locations.first().unwrap_or(location);
+            let fits = begin.file() == location.file() && location.end() - begin.at() <= bytes_max;
+            if !fits && !locations.is_empty() {
+                break;
+            }
+            locations.push(*location);
+        }
+        Range { first, locations }
     }
 
     /// Accepts entries that were read back from disk, starting at index `first`. The returned context tells Raft

@@ -323,7 +323,7 @@ impl Wal {
         self.segments.iter().map(|segment| segment.used).sum()
     }
 
-    /// Writes a group of records, with one contiguous write per segment. Returns the locations of its entries.
+    /// Writes a group of records, with adjacent writes in each segment. Returns the locations of its entries.
     fn write(&mut self, drafts: &[record::Draft], ops: &mut Vec<Op>) -> Vec<Location> {
         self.release(ops);
         assert!(
@@ -331,7 +331,8 @@ impl Wal {
             "whoever writes the log also tells it what is on disk"
         );
         let mut at = self.segments.last().map_or(0, |segment| segment.used);
-        let mut bytes = Vec::with_capacity(drafts.iter().map(|draft| draft.bytes() as usize).sum());
+        let copied = drafts.iter().filter(|draft| draft.large_payload().is_none());
+        let mut bytes = Vec::with_capacity(copied.map(|draft| draft.bytes() as usize).sum());
         let mut locations = Vec::new();
         for (i, draft) in drafts.iter().enumerate() {
             let size = draft.bytes();
@@ -355,6 +356,12 @@ impl Wal {
             if let Body::Entry(entry) = &draft.body {
                 locations.push(Location::new(segment.file, place.at, entry));
                 segment.top = segment.top.max(entry.index);
+            }
+            if let Some(payload) = draft.large_payload() {
+                let (file, payload_at) = (File::Segment(segment.file), at + bytes.len() as u64);
+                self.flush(at, std::mem::replace(&mut bytes, draft.padding().to_vec()), ops);
+                ops.push(Op::Write { file, at: payload_at, bytes: payload.clone() });
+                at = payload_at + payload.len() as u64;
             }
             if !matches!(draft.body, Body::Mark { .. }) {
                 self.promised = self.sequence;

@@ -106,4 +106,8 @@ plait_base::planted_bugs! {
     LagNotRelayed,
     /// A reply times out while its node is still applying the entry that it waits for.
     UnfinishedEntryExpires,
+    /// Checkpoints come at fixed distances in the log, so a write costs more the larger the cache is.
+    FixedCheckpointInterval,
+    /// A start that reads its log in parts loses the last entry of each part.
+    ReplayDropsEntry,
 }

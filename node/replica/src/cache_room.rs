@@ -57,6 +57,12 @@ pub(crate) struct Summary {
 }
 
 impl Summary {
+    /// Approximate size of the keys in a checkpoint, where they need no hash table.
+    pub fn stored_bytes(&self) -> u64 {
+        const TABLE_BYTES_EACH: u64 = 80;
+        self.bytes.saturating_sub(self.keys * TABLE_BYTES_EACH)
+    }
+
     fn of(cache: &Cache) -> Summary {
         let keyspace = cache.keyspace();
         Summary {

@@ -5,12 +5,14 @@
 //! checkpoint adds its changes to the older one, and is valid only after it was read back. The log is truncated below
 //! the *older* checkpoint, so nothing is lost if the newer one is damaged.
 
+mod growth;
 mod run;
 
 use crate::event::Event;
 use crate::lag::INTERVALS;
 use crate::node::Replica;
 use crate::rooms::{Mark, Pinned};
+use growth::Growth;
 use plait_base::{Bytes, Index, Now, Room, Seqno, kv};
 use plait_consensus::zoo::{self, Bug};
 use run::Run;
@@ -41,6 +43,7 @@ pub(crate) struct Checkpoints {
     /// Largest size of the cache since the last checkpoint. With its present size, FLUSHALL would start a
     /// checkpoint while the node is busy freeing the keys.
     plain_bytes_peak: u64,
+    pub growth: Growth,
     /// Checkpoint number under which an incoming snapshot is being stored.
     pub receiving: Option<u64>,
     /// Position of the next checkpoint. Set until every room has applied the log up to that position.
@@ -125,6 +128,13 @@ impl Checkpoints {
         self.run.is_some()
     }
 
+    /// True if the cache's writes are more than `slack_bytes` ahead of the running checkpoint.
+    pub fn is_outpaced(&self, slack_bytes: u64) -> bool {
+        self.run
+            .as_ref()
+            .is_some_and(|run| self.growth.cache_bytes.saturating_sub(slack_bytes) > run.allowed_bytes())
+    }
+
     pub fn is_busy(&self) -> bool {
         self.run.is_some() || self.mark.is_some() || self.receiving.is_some()
     }
@@ -164,10 +174,8 @@ pub(crate) fn store_rows(
 
 /// Returns the operation that stores the rows of a full export in the plain file.
 pub(crate) fn append_rows(generation: u64, rows: &[(Bytes, Option<Bytes>)], plain: &mut kv::Plain) -> kv::Op {
-    let whole =
-        |value: &Option<Bytes>| value.clone().expect("the rows of this room are always exported whole");
-    let rows: Vec<(Bytes, Bytes)> = rows.iter().map(|(key, value)| (key.clone(), whole(value))).collect();
-    let block = kv::block(rows.iter().map(|(key, value)| (&key[..], &value[..])));
+    const WHOLE: &str = "the rows of this room are always exported whole";
+    let block = kv::block(rows.iter().map(|(key, value)| (&key[..], value.as_deref().expect(WHOLE))));
     plain.add(&block);
     kv::Op::Append { generation, block }
 }
@@ -191,7 +199,9 @@ impl Replica {
         let peak = &mut self.checkpoints.plain_bytes_peak;
         *peak = self.rooms.plain_bytes().max(*peak);
         let whole = (*peak).min(self.config.limits.log_bytes_max / INTERVALS);
-        grown >= bytes_max.max(whole).min(self.config.limits.log_bound() / INTERVALS)
+        let interval = bytes_max.max(whole).min(self.config.limits.log_bound() / INTERVALS);
+        grown >= interval
+            && (alone || self.checkpoints.growth.pays_for_checkpoint(interval))
             && !self.rooms.cache.state.is_inside_large_wave()
     }
 
@@ -226,6 +236,9 @@ impl Replica {
 
     /// Begins a checkpoint if the log has grown enough, and continues the one that is being written.
     pub(crate) fn tend_checkpoint(&mut self) {
+        if self.consensus.is_replaying() {
+            return;
+        }
         if self.checkpoints.run.is_none() {
             if self.checkpoints.mark.is_none() {
                 let news = self.checkpoints.newest().is_none_or(|g| g.index < self.rooms.last.index);
@@ -249,11 +262,12 @@ impl Replica {
         let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
         // While writers wait, the log stands still, and the checkpoint must hurry most.
         let grown = if self.checkpoints.run.is_some() && self.is_log_too_long() { u64::MAX } else { grown };
+        let cache_bytes = self.checkpoints.growth.cache_bytes;
         if let Some(op) = self
             .checkpoints
             .run
             .as_mut()
-            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, grown))
+            .and_then(|run| run.step(&mut self.rooms, &self.config.limits, grown, cache_bytes))
         {
             self.checkpoint(op);
         }
@@ -273,6 +287,7 @@ impl Replica {
             over.filter(|g| g.seqno > Seqno::ZERO && g.weights[0].is_some() && number % WHOLE_EVERY > 1);
         self.checkpoints.log_bytes_at_last = self.consensus.log_appended_bytes();
         self.checkpoints.plain_bytes_peak = 0;
+        self.checkpoints.growth.begin_interval();
         self.checkpoints.run = Some(Run::new(number, pinned, over));
         self.checkpoint(kv::Op::Begin { generation: number, over: over.map(|g| g.number) });
         self.event(Event::CheckpointBegun { generation: number, seqno });

@@ -3,6 +3,8 @@
 //! A node can cut its log only below its older checkpoint. If more than the bound is above that, the node writes
 //! checkpoints without a pause, and tells the others. The leader passes that on, because the followers may not reach each
 //! other. Readers and SQL go on.
+//! Long before that, a node lags for a moment whenever the cache's writes outpace its running checkpoint. Each exported batch
+//! ends that wait, so the writers are slowed to the checkpoint's pace, and seldom reach the bound.
 //! Invariant: writers wait only while a checkpoint or an export is under way that will end their wait.
 
 use crate::api::{Limits, Output};
@@ -18,14 +20,18 @@ use plait_consensus::zoo::{self, Bug};
 const LAG_PROTOCOL: u16 = 9;
 /// A node repeats its word at each tick. Without that, the others forget it after so many ticks.
 const FORGOTTEN_TICKS: u32 = 40;
-/// The log may have one such part of the cluster's lowest budget, because a start reads it into memory.
+/// The log may have one such part of the cluster's lowest budget, because each entry takes some memory.
 const LOG_PARTS: u64 = 6;
 /// The bound leaves room for so many intervals between checkpoints.
 pub(crate) const INTERVALS: u64 = 4;
+/// The cache's writes may be ahead of a checkpoint by one such part of the bound.
+const SLACK_PARTS: u64 = 8;
 
 #[derive(Debug, Default)]
 pub(crate) struct Lag {
     is_own: bool,
+    /// True if the writers wait for the end of a checkpoint, and not only for its next batch.
+    is_lasting: bool,
     /// For each other node: until when it counts as lagging.
     others: [Mono; 3],
     /// For each other node: whether it was last told to hold its writers.
@@ -33,7 +39,7 @@ pub(crate) struct Lag {
 }
 
 impl Limits {
-    /// The size of the log above the older checkpoint at which writers wait, in bytes.
+    /// The size of the log above the older checkpoint at which writers wait, in bytes. A large cache raises it.
     pub fn log_bound(&self) -> u64 {
         let intervals = self.checkpoint_log_bytes.saturating_mul(INTERVALS * LATER_MAX);
         self.log_bytes_max.max(intervals).min(self.budget.part(LOG_PARTS))
@@ -54,7 +60,8 @@ impl Replica {
 
     /// True if the log has passed its bound, and checkpoints can mend that.
     pub(crate) fn is_log_too_long(&self) -> bool {
-        self.needed_log_bytes() > self.config.limits.log_bound()
+        self.needed_log_bytes() > self.config.limits.log_bound().max(self.checkpoints.growth.log_bound())
+            && !self.consensus.is_replaying()
             && !self.checkpoints.has_failed
             && self.checkpoints.receiving.is_none()
             && self.refused_entry.is_none()
@@ -63,13 +70,17 @@ impl Replica {
 
     /// Notes whether this node lags. The others hear of a change at once, and with `repeats` of a lag that lasts.
     pub(crate) fn tend_lag(&mut self, now: Now, repeats: bool) {
+        self.checkpoints.growth.note_size(self.rooms.cache.state.summary.stored_bytes());
+
         // An export keeps a copy of each key that changes meanwhile.
         let is_short = self.oldest_export().is_some() && self.config.limits.budget.pressure() > Pressure::Low;
-        let lags = is_short || self.is_log_too_long();
-        let has_changed = std::mem::replace(&mut self.lag.is_own, lags) != lags;
-        if has_changed && lags {
+        let is_lasting = is_short || self.is_log_too_long();
+        if is_lasting && !self.lag.is_lasting {
             self.event(Event::CheckpointLags { log_bytes: self.needed_log_bytes() });
         }
+        let lags = is_lasting || self.checkpoints.is_outpaced(self.config.limits.log_bound() / SLACK_PARTS);
+        self.lag.is_lasting = is_lasting;
+        self.lag.is_own = lags;
 
         if self.versions().protocol < LAG_PROTOCOL || zoo::on(Bug::LagNotTold) {
             return;

@@ -105,7 +105,7 @@ impl Replica {
                 let head = Head::decode(bytes).map_err(|why| why.to_string())?;
                 let position = (head.index, head.seqno);
                 if opened.is_none() {
-                    // Reading the log takes twice its size for a moment, so that comes before the rows.
+                    // Reading the log takes memory for a moment, so that comes before the rows.
                     let log = open_log(Some(&head));
                     let mut importer = Importer::new(settings.clone(), map_key, &rooms);
                     let mut bad = None;
@@ -360,6 +360,7 @@ impl Replica {
                 if group.iter().any(|op| op.id.room != Room::Cache) {
                     self.cache_clients.share.contest(now.mono);
                 }
+                self.checkpoints.growth.add(&group);
                 self.rooms.push(index, term, group);
                 self.collecting = true;
             }
@@ -372,6 +373,7 @@ impl Replica {
             Effect::SnapshotOffered { from, index } => self.snapshot_offered(now, from, index),
             Effect::SnapshotInstalled { index } => self.snapshot_installed(now, index),
             Effect::Reseed { why } => self.stop(Stop::Reseed { why }),
+            Effect::Unreadable { why } => self.stop(Stop::Disk { why }),
             Effect::Event(event) => self.event(Event::Consensus(event)),
         }
     }

@@ -174,22 +174,50 @@ fn the_tree_of_the_files_keeps_to_its_share() {
     cluster.shell("plait files rm -r var/many && echo 1 | plait files put - var/one && plait doctor").ok();
 }
 
+fn longest_log(cluster: &Cluster) -> u64 {
+    let log_bytes = |node: &Value| node["account"]["log_bytes"].as_u64().expect("a running node has a log");
+    cluster.status()["nodes"].as_array().unwrap().iter().map(log_bytes).max().unwrap()
+}
+
+#[test]
+fn a_large_cache_has_a_longer_log_which_a_start_reads_in_parts() {
+    const CACHE: u64 = 60 << 20;
+    let mut cluster = Cluster::new("memory-replay");
+    cluster.set("limits.log_memory_bytes", "4MiB");
+    cluster.start();
+
+    wait::until("the log is five times as large as the cache", LIMIT, || {
+        assert_eq!(set_values(&cluster, "0", 60), None);
+        let bytes = longest_log(&cluster);
+        assert!(bytes < 8 * CACHE + (18 << 20), "{bytes}");
+        if bytes >= 5 * CACHE { Ok(()) } else { Err(format!("it has {bytes} bytes")) }
+    });
+    cluster
+        .shell("plait cache SET last write && plait kill n1 n2 n3 && plait up && plait wait --for equal")
+        .ok();
+
+    assert_eq!(count(&cluster, "0"), 61);
+    for node in cluster.status()["nodes"].as_array().unwrap() {
+        let peak = cluster.shell(&format!("awk '/VmHWM/ {{ print $2 }}' /proc/{}/status", node["pid"])).ok();
+        assert!(peak.out.trim().parse::<u64>().unwrap() << 10 < 4 * CACHE, "{peak}");
+    }
+}
+
+/// The cache is too small to raise the bound.
 #[test]
 fn the_log_keeps_its_bound_under_a_flood() {
     const BOUND: u64 = 16 << 20;
     let mut cluster = Cluster::new("memory-log");
     cluster.set("limits.log_bytes_max", "16MiB");
     cluster.set("limits.checkpoint_log_bytes", "256KiB");
-    cluster.set("host.checkpoint_bytes_per_s", "32MiB");
+    cluster.set("host.checkpoint_bytes_per_s", "2MiB");
     cluster.start();
 
-    let log_bytes = |node: &Value| node["account"]["log_bytes"].as_u64().expect("a running node has a log");
-    let longest = || cluster.status()["nodes"].as_array().unwrap().iter().map(log_bytes).max().unwrap();
     std::thread::scope(|scope| {
-        let flood = scope.spawn(|| (0..8).for_each(|_| assert_eq!(set_values(&cluster, "1", 20), None)));
+        let flood = scope.spawn(|| (0..160).for_each(|_| assert_eq!(set_values(&cluster, "1", 1), None)));
         wait::until("the flood ends", LIMIT, || {
             // The primary may have 16 MiB under way, and one more value.
-            let bytes = longest();
+            let bytes = longest_log(&cluster);
             assert!(bytes < BOUND + (18 << 20), "{bytes}");
             if flood.is_finished() { Ok(()) } else { Err(format!("the log has {bytes} bytes")) }
         });

@@ -9,6 +9,7 @@ pub mod ack;
 pub mod busy;
 pub mod chain;
 pub mod commit;
+pub mod cost;
 pub mod count;
 pub mod gaps;
 pub mod horizon;
@@ -37,6 +38,11 @@ pub mod window;
 
 use plait_replica::Status;
 use std::fmt;
+
+/// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
+pub const NAMES: &str = "ack backup busy cache chain checkpoint commit cost count defect files gaps horizon ids kernel leader \
+    lease ledger linear list live log loss memory missed names objects open orders packs panic probe \
+    queue recovery refused renewal reseed seats silence skew stall total whole window";
 
 /// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -76,6 +82,8 @@ pub struct Judge {
     pub has_faults: bool,
     /// True if the invariant `log` applies.
     pub bounds_log: bool,
+    /// `None` unless the invariant `cost` applies.
+    pub costs: Option<cost::Costs>,
     /// True if the invariant `busy` bounds each wait. No client may then ask the cache to sleep.
     pub bounds_waits: bool,
     /// True if the plan has packet loss or a cut link, which may delay any read.
@@ -154,6 +162,9 @@ impl Judge {
         for look in nodes.iter().flatten() {
             let found = self.names.look(look);
             self.report("names", found);
+            if let Some(found) = self.costs.as_ref().map(|costs| costs.look(look)) {
+                self.report("cost", found);
+            }
             if self.bounds_log {
                 self.report("log", log::look(look));
             }

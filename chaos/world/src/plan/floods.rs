@@ -1,12 +1,32 @@
 //! The profile `floods`: clients write the cache and the files without a pause, while the checkpoints of a node are slow.
 //! Half of its seeds also lose messages.
+//! In the profile `large-cache`, they write only the cache, which is large compared with the log's usual bound.
 
 use super::{Fault, FaultKind, LoadPlan, Plan};
+use crate::workload::flood::VALUE_BYTES;
 use plait_base::Draws;
 
 pub(crate) const FLOODS: &str = "floods";
 /// The bound of the log in this profile, in bytes.
 pub(crate) const LOG_BYTES: u64 = 128 << 10;
+
+pub(crate) const LARGE_CACHE: &str = "large-cache";
+const LARGE_CACHE_KEYS: u32 = 48;
+/// The size of the cache in that profile, with the overhead of each key.
+pub(crate) const LARGE_CACHE_BYTES: u64 = LARGE_CACHE_KEYS as u64 * (VALUE_BYTES as u64 + 100);
+
+/// After the slow checkpoints, all nodes are killed, and must replay a log that does not fit into their memory.
+pub(super) fn with_large_cache(plan: Plan) -> Plan {
+    let mut plan = flooding(plan);
+    plan.limits.log_memory_bytes = 4 << 10;
+    plan.loads[0].clients = 3;
+    plan.loads[0].keys = LARGE_CACHE_KEYS;
+    plan.loads[0].pause_us = 10_000;
+
+    plan.faults.retain(|fault| fault.id == 0);
+    plan.faults.push(Fault { id: 1, at_ms: 9000, until_ms: 9300, kind: FaultKind::KillAll {} });
+    plan
+}
 
 pub(super) fn flooding(mut plan: Plan) -> Plan {
     let limits = &mut plan.limits;

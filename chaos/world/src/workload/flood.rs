@@ -16,7 +16,9 @@ const DIRECTORY: Ino = Ino(2);
 const READ_NS_MAX: u64 = 400_000_000;
 const ELECTED_NS: u64 = 2_000_000_000;
 
-pub struct Flood;
+pub struct Flood {
+    pub keys: u64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Op {
@@ -48,7 +50,7 @@ impl Workload for Flood {
     }
 
     fn run(&mut self, op: &mut Op, _stage: u32, _last: &[StepResult], run: &mut Run) -> Next {
-        let name = format!("user.{}", run.draws.below(4));
+        let name = format!("user.{}", run.draws.below(self.keys));
         let value = Bytes::from(vec![run.at.op as u8; VALUE_BYTES]);
         let cache = |door: Door, words: &[&[u8]]| Request::Cache { door, commands: Pipeline::of(words) };
 

@@ -337,7 +337,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "churn" => drive(plan, churn::Churn::default()),
         "objects" => drive(plan, objects::Objects::default()),
         "handovers" => drive(plan, handovers::Handovers::default()),
-        "flood" => drive(plan, flood::Flood),
+        "flood" => drive(plan, flood::Flood { keys: plan.keys.max(1).into() }),
         "probes" => drive(plan, probes::Probes::default()),
         "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),

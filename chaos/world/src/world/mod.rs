@@ -200,6 +200,7 @@ impl World {
             judge: Judge {
                 has_faults: !plan.faults.is_empty(),
                 bounds_log: plan.profile == crate::plan::floods::FLOODS,
+                costs: (plan.profile == crate::plan::floods::LARGE_CACHE).then(Default::default),
                 bounds_waits: plan.faults.is_empty() && plan.loads.iter().any(|load| load.kind == "rebuild"),
                 loses_messages: plan.faults.iter().any(|fault| {
                     matches!(

@@ -42,6 +42,9 @@ impl World {
                 self.send(slot, to, lane, bytes);
             }
             Output::Persist(persist) => {
+                if let Some(costs) = &mut self.judge.costs {
+                    costs.persisted(slot, &persist);
+                }
                 if self.host(slot).disk.persist(persist) {
                     self.sync_later(slot);
                 }
@@ -142,6 +145,10 @@ impl World {
     }
 
     fn checkpoint_later(&mut self, slot: Slot, op: kv::Op) {
+        if let Some(costs) = &mut self.judge.costs {
+            costs.checkpointed(slot, &op);
+        }
+
         let kv_us = self.plan.disk.kv_us;
         let wait_ns = self.draws(slot, "kv").between(kv_us * 500, kv_us * 1500)
             + self.transfer_delay_ns(slot, matches!(op, kv::Op::Finish { .. }));

@@ -102,7 +102,14 @@ impl Member {
     pub fn reach(&self) -> Option<Reach> {
         let (group, committed) = (&self.group, self.commit());
         let log = group.raw.store();
-        let (mut members, mut last) = (group.members.clone(), group.members.clone());
+        let mut members = group.members.clone();
+        if let Some(replay) = &group.replay {
+            for (index, change) in group.changes.range(..=replay.last) {
+                apply(&mut members, *index, change);
+            }
+        }
+
+        let mut last = members.clone();
         for entry in log.recent_after(group.applied) {
             follow(&mut last, entry);
             if entry.index <= committed.0 {

@@ -17,6 +17,7 @@ mod quiet;
 mod reads;
 mod ready;
 mod refill;
+mod replay;
 mod reports;
 #[cfg(test)]
 mod tests;
@@ -131,6 +132,10 @@ pub enum Effect {
     Reseed {
         why: String,
     },
+    /// Entries that this node must apply could not be read from its disk, so it must stop.
+    Unreadable {
+        why: String,
+    },
     Event(Event),
 }
 
@@ -218,6 +223,7 @@ struct Group {
     /// Once the write with this token is durable, a restart will find that this node was made a voter.
     promoted_at: u64,
     refill: refill::Refill,
+    replay: Option<replay::Replay>,
 }
 
 struct RoomState {
@@ -273,7 +279,7 @@ impl Member {
     /// True once this boot is recorded on disk and the other nodes have found no record missing from this node's
     /// log. Until then the node takes no part in the group.
     fn started(&self) -> bool {
-        self.group.inquiry.is_none() && self.durable >= self.started_at
+        self.group.inquiry.is_none() && self.durable >= self.started_at && !self.is_replaying()
     }
 
     fn enqueue(&mut self, to: Slot, lane: Lane, message: Message) {
@@ -464,12 +470,17 @@ impl Member {
             let (index, change) = change.remove_entry();
             self.change_members(now, index, &change);
         }
-        self.group.raw.advance_apply_to(by_all.0);
+        self.group.replay.take_if(|replay| replay.last <= by_all);
+        if !self.is_replaying() {
+            self.group.raw.advance_apply_to(by_all.0);
+        }
         self.observe(now);
     }
 
     pub fn flush(&mut self, now: Now, out: &mut Vec<Effect>) {
-        if self.awaits_witnesses() {
+        if self.is_replaying() {
+            self.replay(now);
+        } else if self.awaits_witnesses() {
             // Apply committed entries even during the startup check. An entry may remove a member, and then this node
             // need not wait for that member's answer.
             self.do_ready(now);

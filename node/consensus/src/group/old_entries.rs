@@ -9,13 +9,15 @@
 
 use super::{Effect, Member, hard_state};
 use crate::event::Event;
-use crate::log::to_raft;
+use crate::log::{Range, to_raft};
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Index, Mono, Now, Slot, disk};
 use std::time::Duration;
 
 /// No entries are kept for a member that was silent for longer than this. It will need a snapshot.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// Entries that all members have stay in memory only up to this size.
+const UNNEEDED_BYTES_MAX: u64 = 1 << 20;
 
 /// The state of another member's log, as far as this node knows it.
 #[derive(Debug, Default, Clone, Copy)]
@@ -49,6 +51,10 @@ impl Member {
         let group = &mut self.group;
         let settled = group.applied.min(group.durable_last);
         group.raw.mut_store().release(memory_bytes, settled);
+        // Memory that is freed soon is used again while the CPU still has it in its cache.
+        let everywhere =
+            self.config.slot.others().map(|slot| group.peers[slot.at()].stored).fold(settled, Index::min);
+        group.raw.mut_store().release(UNNEEDED_BYTES_MAX, everywhere);
         group.raw.mut_store().release_old(now.mono, settled);
         let (log, below) = (self.group.raw.store(), self.group.needless_below);
         let mut kept =
@@ -70,8 +76,9 @@ impl Member {
         let is_refilled = is_recent(peer.refilled)
             || group.snapshots.contains_key(&slot)
             || self.snapshot_for(slot).is_some();
-        let more =
-            if is_refilled && !zoo::on(Bug::LogCutUnderTransfer) { config.log_refill_bytes_max } else { 0 };
+        // With a large cache, the entries before the snapshot alone can exceed the bound.
+        let for_refill = config.log_refill_bytes_max.saturating_add(log.bytes() - log.bytes_after(stored));
+        let more = if is_refilled && !zoo::on(Bug::LogCutUnderTransfer) { for_refill } else { 0 };
         (is_recent(peer.heard) && stored.next() < below).then_some(config.log_bytes_max.max(more))
     }
 
@@ -89,19 +96,17 @@ impl Member {
     /// Starts disk reads for entries that Raft wants to send but are no longer in memory.
     pub(super) fn read_old_entries(&mut self) {
         let bytes_max = self.config.entry_bytes_max as u64;
-        let group = &mut self.group;
-        for range in group.raw.mut_store().take_wanted(bytes_max) {
-            let (first, last) = (range.locations[0], range.locations[range.locations.len() - 1]);
-            self.read_token += 1;
-            let (token, at) = (self.read_token, first.at());
-            group.reading.insert(token, range);
-            self.effects.push(Effect::Read(disk::Read {
-                token,
-                file: first.file(),
-                at,
-                bytes: last.end() - at,
-            }));
+        for range in self.group.raw.mut_store().take_wanted(bytes_max) {
+            self.read_range(range);
         }
+    }
+
+    pub(super) fn read_range(&mut self, range: Range) {
+        let (first, last) = (range.locations[0], range.locations[range.locations.len() - 1]);
+        self.read_token += 1;
+        let (token, at) = (self.read_token, first.at());
+        self.group.reading.insert(token, range);
+        self.effects.push(Effect::Read(disk::Read { token, file: first.file(), at, bytes: last.end() - at }));
     }
 
     /// Handles the result of an [`Effect::Read`].
@@ -120,6 +125,10 @@ impl Member {
             true => Ok(entries),
             false => Err("another record stands in its place".to_owned()),
         });
+        if let Some(replay) = &mut group.replay {
+            return self.effects.extend(replay.take(entries));
+        }
+
         let entries = entries.unwrap_or_else(|why| {
             // A node that needs these entries will get a snapshot. This node goes on without them.
             let last = Index(range.first.0 + range.locations.len() as u64 - 1);

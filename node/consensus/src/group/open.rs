@@ -2,7 +2,8 @@
 
 use super::fast_quorum::FastQuorum;
 use super::handover::Syncs;
-use super::membership::conf_state;
+use super::membership::{change_in, conf_state};
+use super::replay::Replay;
 use super::{Config, Effect, Group, Member, Observed, RoomState, forced};
 use crate::consensus::Consensus;
 use crate::event::Event;
@@ -119,7 +120,7 @@ impl Consensus {
     pub fn open(config: Config, boot: Boot) -> Result<Consensus, OpenError> {
         let refused = |why: disk::Error| OpenError::Refused(why.to_string());
         let files = boot.disk.list().map_err(refused)?;
-        let recovered = match Wal::recover(boot.disk, config.cluster, config.segment_bytes) {
+        let recovered = match Wal::survey(boot.disk, config.cluster, config.segment_bytes) {
             Ok(recovered) => recovered,
             Err(why @ RecoverError::DamagedMiddle { .. }) => return Err(OpenError::Damaged(why.to_string())),
             Err(why) => return Err(OpenError::Refused(why.to_string())),
@@ -155,7 +156,7 @@ impl Consensus {
                 config.slot, config.cluster
             )));
         }
-        let Some(found) = recovered else {
+        let Some(mut found) = recovered else {
             if started || boot.checkpoint.is_some() {
                 return Err(OpenError::Damaged("its log was made once and is not there".to_owned()));
             }
@@ -167,11 +168,33 @@ impl Consensus {
                 found.member
             )));
         }
+        let applied = boot.checkpoint.as_ref().map_or(Index::ZERO, |image| image.index);
+        let unloaded = left_on_disk(&found, applied, config.log_memory_bytes);
+        found.load(boot.disk, unloaded).map_err(refused)?;
+
         // An identity file of an older format is written again before the node takes part. From then on, an older
         // build refuses the directory, whose log may get operations that it does not know.
         let noted = started && format == FORMAT;
         Member::resume(config, boot.now.mono, found, boot.checkpoint, noted).map(Consensus::member_of)
     }
+}
+
+/// The number of old entries that a start does not load. They are all committed.
+///
+/// A node votes only when it has applied those, so it loads as many as SQL writes between two checkpoints. Entries that are
+/// in the checkpoint get little memory, because the rows are loaded next.
+fn left_on_disk(found: &Recovered, applied: Index, memory_bytes: u64) -> usize {
+    let committed = found.hard.commit.max(applied);
+    let mut bytes = 0;
+    for (at, entry) in found.entries.iter().enumerate().rev() {
+        bytes += found.locations[at].entry_bytes();
+        let bytes_max =
+            if entry.index <= applied { memory_bytes / 8 } else { memory_bytes.saturating_mul(3) };
+        if bytes > bytes_max && entry.index <= committed {
+            return at + 1;
+        }
+    }
+    0
 }
 
 /// The state from which a member starts.
@@ -183,6 +206,8 @@ struct Start<'a> {
     /// Index and term of the entry just before the start of the log.
     base: (Index, Term),
     entries: &'a [LogEntry],
+    /// See [`Recovered::unloaded`].
+    unloaded: usize,
     locations: &'a [Location],
     checkpoint: Option<Image>,
 }
@@ -195,7 +220,17 @@ impl Member {
         let epoch = BootEpoch::new(member.incarnation, 1, config.nonce);
         wal.boot(epoch, &mut ops);
         let (hard, base) = (HardState::default(), (Index::ZERO, Term::ZERO));
-        let start = Start { member, epoch, wal, hard, base, entries: &[], locations: &[], checkpoint: None };
+        let start = Start {
+            member,
+            epoch,
+            wal,
+            hard,
+            base,
+            entries: &[],
+            unloaded: 0,
+            locations: &[],
+            checkpoint: None,
+        };
         let mut me = Member::begin(config, now, start);
         let token = me.persist(ops);
         me.note_started_after(token);
@@ -237,6 +272,7 @@ impl Member {
             mut hard,
             mut base,
             mut entries,
+            mut unloaded,
             mut locations,
             mut ops,
             cut_tail,
@@ -260,6 +296,7 @@ impl Member {
             wal.append(&[], Some(hard), &mut ops);
             base = (image.index, image.term);
             entries.clear();
+            unloaded = 0;
         }
         locations.truncate(entries.len());
         if config.bootstrap {
@@ -271,8 +308,17 @@ impl Member {
             locations.extend(wal.append(&forced, Some(hard), &mut ops));
             entries.extend(forced);
         }
-        let start =
-            Start { member, epoch, wal, hard, base, entries: &entries, locations: &locations, checkpoint };
+        let start = Start {
+            member,
+            epoch,
+            wal,
+            hard,
+            base,
+            entries: &entries,
+            unloaded,
+            locations: &locations,
+            checkpoint,
+        };
         let mut me = Member::begin(config, now, start);
         me.started_at = me.persist(ops);
         if !noted {
@@ -286,7 +332,7 @@ impl Member {
     }
 
     fn begin(config: Config, now: Mono, start: Start) -> Member {
-        let Start { member, epoch, wal, mut hard, base, entries, locations, checkpoint } = start;
+        let Start { member, epoch, wal, mut hard, base, entries, unloaded, locations, checkpoint } = start;
         let applied = checkpoint.as_ref().map_or(Index::ZERO, |c| c.index);
         let chains = checkpoint.as_ref().map(|c| c.chains.clone()).unwrap_or_default();
         let members = members_at(&config, checkpoint.as_ref());
@@ -297,11 +343,18 @@ impl Member {
         let last = entries.last().map_or(base.0, |e| e.index);
         hard.commit = hard.commit.max(applied).min(last);
         let mut log = Log::new(hard, conf_state(&members.voters, &members.learners), base);
-        log.append(&entries.iter().map(to_raft).collect::<Vec<_>>(), locations);
+        let mut changes = BTreeMap::new();
+        for (entry, location) in entries[..unloaded].iter().zip(locations) {
+            log.push_stored(entry.term, *location);
+            if entry.index > applied {
+                changes.extend(change_in(&to_raft(entry)).map(|change| (entry.index, change)));
+            }
+        }
+        let last_unloaded = log.last();
+        log.append(&entries[unloaded..].iter().map(to_raft).collect::<Vec<_>>(), &locations[unloaded..]);
         log.count_after(applied);
-        // The rows are loaded next, and need the memory.
-        log.release(config.log_memory_bytes / 8, applied);
-        let raw = raw_node(&config, member, applied, log);
+
+        let raw = raw_node(&config, member, applied.max(last_unloaded), log);
         effects.push(Effect::Event(Event::Started { member, epoch, term: hard.term, last }));
         let group = Group {
             member,
@@ -319,7 +372,7 @@ impl Member {
             sync_awaited: false,
             syncs: Syncs::default(),
             quiet: Default::default(),
-            changes: BTreeMap::new(),
+            changes,
             origin: Origin::new(member.slot, epoch, config.proposals_max),
             leaderless_since: None,
             queue: Queue::default(),
@@ -342,6 +395,7 @@ impl Member {
             noted_at: 0,
             promoted_at: 0,
             refill: Default::default(),
+            replay: Replay::of(applied, last_unloaded),
         };
         Member {
             next_tick: now + config.tick,

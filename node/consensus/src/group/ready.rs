@@ -231,7 +231,7 @@ impl Member {
         committed.into_iter().for_each(|entry| self.committed(now, entry));
     }
 
-    fn committed(&mut self, now: Now, entry: eraftpb::Entry) {
+    pub(super) fn committed(&mut self, now: Now, entry: eraftpb::Entry) {
         let index = Index(entry.index);
         let group = &mut self.group;
         let list = if let Some(change) = membership::change_in(&entry) {

@@ -25,6 +25,7 @@ pub(super) const HEADER_BYTES: usize = 64;
 pub(super) const ALIGN: usize = 8;
 const MAGIC: u32 = u32::from_le_bytes(*b"prec");
 const OPEN: u8 = 1;
+const SHARED_BYTES_MIN: usize = 8 << 10;
 
 const ENTRY: u8 = 1;
 const HARD: u8 = 2;
@@ -215,7 +216,17 @@ impl Draft<'_> {
         bytes(self.payload.len())
     }
 
-    /// Appends the record's bytes and returns its checksum, which the next record repeats.
+    /// The payload, if it is worth a write of its own in place of a copy.
+    pub(super) fn large_payload(&self) -> Option<&Bytes> {
+        (self.payload.len() >= SHARED_BYTES_MIN).then_some(&self.payload)
+    }
+
+    pub(super) fn padding(&self) -> &'static [u8] {
+        &[0; ALIGN][..self.payload.len().next_multiple_of(ALIGN) - self.payload.len()]
+    }
+
+    /// Appends the record's bytes and returns its checksum, which the next record repeats. Of a record with a
+    /// [large payload](Self::large_payload), only the header is appended.
     pub(super) fn encode(&self, seed: Seed, place: Place, out: &mut Vec<u8>) -> u32 {
         let (kind, entry_kind, index, term) = match &self.body {
             Body::Entry(entry) => (ENTRY, entry.kind, entry.index, entry.term),
@@ -224,7 +235,7 @@ impl Draft<'_> {
             Body::Mark { .. } => (MARK, 0, Index::ZERO, Term::ZERO),
             Body::Base { base: (index, term), .. } => (BASE, 0, *index, *term),
         };
-        let padding = &[0; ALIGN][..self.payload.len().next_multiple_of(ALIGN) - self.payload.len()];
+        let padding = self.padding();
         let payload_sum = crc32c::crc32c_append(crc32c::crc32c(&self.payload), padding);
         let length = u32::try_from(self.payload.len()).expect("an entry is bounded far below 4 GiB");
         let mut w = Writer(std::mem::take(out));
@@ -235,7 +246,9 @@ impl Draft<'_> {
         let sum = seed.sum(place.at, &w.0[start..]);
         w.u32(sum);
         assert_eq!(w.0.len() - start, HEADER_BYTES, "the header's layout is fixed");
-        w.raw(&self.payload).raw(padding);
+        if self.large_payload().is_none() {
+            w.raw(&self.payload).raw(padding);
+        }
         *out = w.0;
         sum
     }
@@ -247,7 +260,7 @@ pub(super) struct Header {
     kind: u8,
     pub(super) open: bool,
     entry_kind: u8,
-    length: u32,
+    pub length: u32,
     pub(super) life: u32,
     pub(super) sequence: u64,
     pub(super) durable: u64,
@@ -351,13 +364,24 @@ impl Header {
 
     /// Reads the content of the record at position `at` in `file`, which may be a whole file or a slice of one.
     pub(super) fn content(&self, file: &[u8], at: usize) -> Result<Content, &'static str> {
+        self.checked(file, at, self.length as usize)
+    }
+
+    /// Like [`content`](Self::content), but an ordinary entry gets no data.
+    pub(super) fn outline(&self, file: &[u8], at: usize) -> Result<Content, &'static str> {
+        let is_ordinary = self.kind == ENTRY && self.entry_kind == 0;
+        self.checked(file, at, if is_ordinary { 0 } else { self.length as usize })
+    }
+
+    /// Checks the whole payload, and parses `length` bytes of it.
+    fn checked(&self, file: &[u8], at: usize, length: usize) -> Result<Content, &'static str> {
         let padded = file
             .get(at + HEADER_BYTES..at + self.bytes())
             .ok_or("a payload that runs over the file's end")?;
         if crc32c::crc32c(padded) != self.payload_sum {
             return Err("a payload whose checksum is wrong");
         }
-        self.parse(&padded[..self.length as usize]).map_err(|_| "a payload that doesn't parse")
+        self.parse(&padded[..length]).map_err(|_| "a payload that doesn't parse")
     }
 
     fn parse(&self, payload: &[u8]) -> Result<Content, codec::Error> {

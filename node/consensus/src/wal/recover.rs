@@ -27,6 +27,8 @@ pub struct Recovered {
     /// The membership passed to the last [`Wal::reset`]; empty if the log was never reset.
     pub conf: Bytes,
     pub entries: Vec<LogEntry>,
+    /// So many of the first entries lack their data, except for changes of the membership.
+    pub unloaded: usize,
     /// The location of each entry.
     pub locations: Vec<Location>,
     /// The torn tail that recovery cut off, if the previous process died in the middle of a write.
@@ -34,6 +36,28 @@ pub struct Recovered {
     /// Repair operations. They rewrite bytes that may exist only in the page cache, and overwrite a torn tail
     /// with zeros. The caller must make them durable and call [`Wal::synced`] before relying on the log.
     pub ops: Vec<Op>,
+}
+
+impl Recovered {
+    /// Reads the data of all entries but the first `unloaded` ones.
+    pub fn load(&mut self, disk: &dyn Disk, unloaded: usize) -> Result<(), disk::Error> {
+        let mut next = unloaded;
+        for locations in self.locations[unloaded..].chunk_by(|a, b| a.file() == b.file()) {
+            let file = locations[0].file();
+            let bytes = disk.read(file)?;
+            let records = bytes.get(locations[0].at() as usize..).unwrap_or_default();
+            let changed =
+                |why| disk::Error { file: file.to_string(), why: format!("a second read finds {why}") };
+
+            for entry in self.wal.read_back(locations, records).map_err(changed)? {
+                self.entries[next] = entry;
+                next += 1;
+            }
+        }
+
+        self.unloaded = unloaded;
+        Ok(())
+    }
 }
 
 /// An incomplete write after the last complete group.
@@ -83,7 +107,9 @@ struct Found {
 /// The result of reading a single segment.
 struct Scan {
     file: u32,
+    /// Empty once a later record has proved that the segment needs no repair.
     bytes: Vec<u8>,
+    size: u64,
     head: Head,
     records: Vec<Found>,
     /// `end` is the offset where the valid records end, and `why` is the reason why they end there.
@@ -93,7 +119,8 @@ struct Scan {
 
 impl Scan {
     fn read(seed: Seed, file: u32, bytes: Vec<u8>, head: Head) -> Scan {
-        let mut scan = Scan { file, bytes, head, records: Vec::new(), end: HEAD_BYTES, why: "" };
+        let size = bytes.len() as u64;
+        let mut scan = Scan { file, bytes, size, head, records: Vec::new(), end: HEAD_BYTES, why: "" };
         scan.why = loop {
             let (sequence, link, life) = scan.last();
             let header = match Header::read(seed, &scan.bytes, scan.end) {
@@ -103,7 +130,7 @@ impl Scan {
             if header.sequence != sequence + 1 || header.link != link || header.life < life {
                 break "a record that doesn't continue the one before it";
             }
-            match header.content(&scan.bytes, scan.end) {
+            match header.outline(&scan.bytes, scan.end) {
                 Ok(content) => scan.records.push(Found { at: scan.end, header, content }),
                 Err(why) => break why,
             }
@@ -163,6 +190,17 @@ impl Wal {
         cluster: ClusterId,
         segment_bytes: u64,
     ) -> Result<Option<Recovered>, RecoverError> {
+        let Some(mut found) = Wal::survey(disk, cluster, segment_bytes)? else { return Ok(None) };
+        found.load(disk, 0)?;
+        Ok(Some(found))
+    }
+
+    /// Like [`recover`](Self::recover), but keeps only a few segments in memory, and no entry's data.
+    pub fn survey(
+        disk: &dyn Disk,
+        cluster: ClusterId,
+        segment_bytes: u64,
+    ) -> Result<Option<Recovered>, RecoverError> {
         let seed = Seed::of(cluster);
         let mut marks = Marks::default();
         let mut scans: Vec<Scan> = Vec::new();
@@ -196,6 +234,11 @@ impl Wal {
                     marks.search(seed, &scan.bytes, scan.end);
                     marks.life = marks.life.max(scan.head.life);
                     scans.push(scan);
+                    for scan in &mut scans {
+                        if scan.last().0 < marks.durable && !zoo::on(Bug::MiddleCutAsTail) {
+                            scan.bytes = Vec::new();
+                        }
+                    }
                 }
                 Err(why) => {
                     marks.search(seed, &bytes, HEAD_BYTES);
@@ -226,7 +269,7 @@ impl Wal {
                 later_valid: marks.durable,
             });
         }
-        let others = scans.iter().map(|scan| (scan.file, scan.bytes.len() as u64));
+        let others = scans.iter().map(|scan| (scan.file, scan.size));
         let others = others.chain(headless.iter().map(|(file, bytes, _)| (*file, *bytes))).collect();
         Ok(Some(run.open(cluster, segment_bytes, &marks, others, file_last)))
     }
@@ -332,7 +375,9 @@ impl Run {
                     while entries.last().is_some_and(|(last, _)| last.index >= entry.index) {
                         entries.pop();
                     }
-                    entries.push((entry.clone(), Location::new(segment, found.at as u64, entry)));
+                    let location =
+                        Location { segment, entry_bytes: found.header.length, at: found.at as u64 };
+                    entries.push((entry.clone(), location));
                 }
                 Content::Base { fresh: true, .. } => entries.clear(),
                 Content::Base { base, .. } => entries.retain(|(entry, _)| entry.index > base.0),
@@ -358,7 +403,7 @@ impl Run {
             let is_tail = i + 1 == self.scans.len();
             let records = if is_tail { &scan.records[..self.whole] } else { &scan.records[..] };
             if scan.head.first_sequence < self.from {
-                retired.push(place(scan.file, scan.bytes.len() as u64));
+                retired.push(place(scan.file, scan.size));
                 continue;
             }
             let used = if is_tail { used } else { scan.end };
@@ -369,7 +414,7 @@ impl Run {
             });
             segments.push(Segment {
                 file: scan.file,
-                bytes: scan.bytes.len() as u64,
+                bytes: scan.size,
                 first_sequence: scan.head.first_sequence,
                 used: used as u64,
                 top: top.max().unwrap_or_default(),
@@ -399,8 +444,21 @@ impl Run {
             state,
         };
         let Kept { hard, epoch, conf, .. } = wal.state.kept.clone();
+        let unloaded = entries.len();
         let (entries, locations) = entries.into_iter().unzip();
-        Recovered { base: wal.base(), wal, member, epoch, hard, conf, entries, locations, cut_tail, ops }
+        Recovered {
+            base: wal.base(),
+            wal,
+            member,
+            epoch,
+            hard,
+            conf,
+            entries,
+            unloaded,
+            locations,
+            cut_tail,
+            ops,
+        }
     }
 
     /// True if an unfinished write follows the last complete group. Old bytes in a reused segment do not count.

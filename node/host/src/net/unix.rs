@@ -12,6 +12,9 @@ use std::task::{Context, Poll, ready};
 use tokio::io::unix::AsyncFd;
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 
+/// Holds the largest usual entry of the log.
+const SEND_BUFFER_BYTES: usize = 1 << 20;
+
 pub struct Stream {
     socket: AsyncFd<UnixStream>,
     /// A second descriptor of the socket, which is watched for room. It exists only while a write waits.
@@ -20,6 +23,8 @@ pub struct Stream {
 
 impl Stream {
     pub fn new(socket: tokio::net::UnixStream) -> io::Result<Stream> {
+        // Linux grants less if its limit is lower, and a large frame then only takes more wake-ups.
+        let _ = socket2::SockRef::from(&socket).set_send_buffer_size(SEND_BUFFER_BYTES);
         let socket = sys::watch(socket.into_std()?, Interest::READABLE)?;
         Ok(Stream { socket, full: None })
     }

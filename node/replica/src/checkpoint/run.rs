@@ -14,6 +14,9 @@ use plait_base::{Room, Seqno};
 const BATCH_BYTES: usize = 128 << 10;
 /// A checkpoint that lags behind the log exports up to so many batches at once.
 const BATCHES_MAX: u64 = 32;
+/// A checkpoint tries to export so many bytes for each byte that the cache's clients write meanwhile, because it keeps a copy of
+/// each key that they change.
+const PACE: u64 = 2;
 /// A part may exceed its rows by this share of them, or by [`Limits::checkpoint_log_bytes`].
 const WASTE_SHARE: u64 = 8;
 
@@ -24,6 +27,8 @@ pub(super) struct Run {
     since: [Seqno; 2],
     plain: kv::Plain,
     exported_bytes: u64,
+    /// The number of batches in the chunk that the cache owes. With another size, it would export the chunk again.
+    ordered: Option<u32>,
     /// True once the cache is exported. It is passed over if the other rooms begin again.
     has_cache: bool,
     /// Where the export continues; `None` if all rows are exported.
@@ -42,6 +47,7 @@ impl Run {
             since: [since; 2],
             plain: kv::Plain::default(),
             exported_bytes: 0,
+            ordered: None,
             has_cache: false,
             cursor: Some(vec![Room::Store as u8]),
             waiting: false,
@@ -49,9 +55,21 @@ impl Run {
         }
     }
 
+    /// How many bytes the cache's clients may have added to the log meanwhile. The log's bound has room for twice the export.
+    pub fn allowed_bytes(&self) -> u64 {
+        if self.cursor.is_some() { self.exported_bytes * 3 / 2 } else { u64::MAX }
+    }
+
     /// Exports one batch.
-    /// The log has grown by `grown_bytes` since the checkpoint began.
-    pub fn step(&mut self, rooms: &mut Rooms, limits: &Limits, grown_bytes: u64) -> Option<kv::Op> {
+    /// The log has grown by `grown_bytes` since the checkpoint began, and `cache_bytes` of them are the cache's.
+    pub fn step(
+        &mut self,
+        rooms: &mut Rooms,
+        limits: &Limits,
+        grown_bytes: u64,
+        cache_bytes: u64,
+    ) -> Option<kv::Op> {
+        let lead = cache_bytes.saturating_sub(self.exported_bytes / PACE);
         let generation = self.made.number;
         if self.waiting || self.finishing {
             return None;
@@ -71,12 +89,14 @@ impl Run {
         };
         let (since, weight) = (&mut self.since[part as usize], &mut self.made.weights[part as usize]);
         // The log can't be cut before the end, and a flood adds many batches to it while one is written.
-        let lag = grown_bytes.saturating_sub(self.exported_bytes + limits.log_bytes_max / 2);
+        let lag = grown_bytes.saturating_sub(self.exported_bytes + limits.log_bytes_max / 2).max(lead);
         let batches =
             (lag.min(limits.budget.part(QUEUE_PARTS * 4)) / BATCH_BYTES as u64).clamp(1, BATCHES_MAX) as u32;
+        let batches = self.ordered.unwrap_or(batches);
         let mut budget = limits.step_work_max.saturating_mul(batches);
         let chunk =
             rooms.export(self.made.seqno, *since, &cursor, batches as usize * BATCH_BYTES, &mut budget);
+        self.ordered = (chunk.next.as_ref() == Some(&cursor)).then_some(batches);
 
         self.exported_bytes += kv::weight(&chunk.rows);
         let is_unknown = part == Part::Plain && chunk.rows.iter().any(|(_, value)| value.is_none());

@@ -290,6 +290,7 @@ impl Table {
             }
             Effect::Event(event) => self.log.push(Happening::Event(slot, event)),
             Effect::PeerApplied { .. } | Effect::SnapshotOffered { .. } if self.strange => {}
+            Effect::Unreadable { why } => panic!("{why}"),
             Effect::Reseed { why } => {
                 self.log.push(Happening::Reseeded(slot, why));
                 self.stop(slot);
