@@ -16,6 +16,7 @@ import subprocess
 import sys
 import tempfile
 import time
+import tomllib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -87,7 +88,7 @@ def starts() -> Iterator[Row]:
 def alone() -> Iterator[Row]:
     yield "alone", "a private cluster's whole life, in ms (`plait run -- true`)", {"figure": 1e3 * seconds("plait run -- true")}
     with cluster():
-        yield "alone", "one reading of a healthy cluster, in ms (`plait status`)", {"figure": 1e3 * seconds("plait status")}
+        yield "alone", "one health check of a healthy cluster, in ms (`plait status`)", {"figure": 1e3 * seconds("plait status")}
         rate = plait("bench txn --for 5s")["txn_per_s"]
         yield "alone", "one-row transactions a second over gRPC, 32 clients (`plait bench txn --for 5s`)", {"figure": rate}
         for case in plait("bench failover --rounds 3")["cases"]:
@@ -126,18 +127,40 @@ def queries() -> Iterator[Row]:
 
 
 def cache() -> Iterator[Row]:
+    cases = []
     with cluster():
-        small = plait("bench cache --tests set --bytes 3 --for 15s --rounds 1")["cases"]
-        small += plait("bench cache --tests get --bytes 3 --for 3s --rounds 1")["cases"]
-        large = plait("bench cache --tests set,get --bytes 1000,10000,100000 --pipelines 1 --for 3s --rounds 1")["cases"]
-    for case in sorted(small + large, key=lambda case: case["test"], reverse=True):
-        quorum, unconfirmed, redis = case["per_s"]
-        label = f"{case['test'].upper()}, {case['bytes']:,} bytes" + (", pipeline 16" if case["pipeline"] == 16 else "")
-        yield "cache", label, {"Redis, a second": redis, "ratio, `quorum`": quorum / redis, "ratio, `async`": unconfirmed / redis}
+        for test in ["set --peer appendonly --for 3s", "get --for 1s"]:
+            cases += plait(f"bench cache --tests {test} --bytes 3 --rounds 1")["cases"]
+            cases += plait(f"bench cache --tests {test} --bytes 1000,10000,100000 --pipelines 1 --mib 32 --rounds 1")["cases"]
 
+    for case in cases:
+        quorum, at_once, redis, *durable = case["per_s"]
+        label = f"{case['test'].upper()}, {case['bytes']:,} bytes" + (", pipeline 16" if case["pipeline"] == 16 else "")
+        yield "cache", label, {"Redis, a second": redis, "ratio, `quorum`": quorum / redis, "ratio, `async`": at_once / redis}
+        if durable:
+            always, everysec = durable
+            yield "cache-durable", label, {"`quorum` to `always`": quorum / always, "`async` to `everysec`": at_once / everysec}
+
+
+def growth() -> Iterator[Row]:
+    # Each run is as long as an interval between checkpoints, or longer.
+    for keys, span in [(6_000, "8s"), (60_000, "30s")]:
+        with cluster():
+            workload = f"--tests set --bytes 10000 --pipelines 1 --keys {keys} --mib 600"
+            [case] = plait(f"bench cache --peer none {workload} --for {span} --rounds 1")["cases"]
+
+        for side, database in enumerate(["quorum", "async"]):
+            yield "cache-growth", f"{keys // 100} MB, `{database}`", {
+                "SETs a second": case["per_s"][side],
+                "write amplification": case["disk_bytes"][side] / case["bytes"],
+                "longest wait, ms": case["longest_ms"][side],
+            }
+
+
+def long() -> Iterator[Row]:
     with cluster():
-        long = plait("bench cache --long keys,sunion,sort,set,get,unlink-script --rounds 1")["cases"]
-    for case in long:
+        cases = plait("bench cache --long keys,sunion,sort,set,get,unlink-script --rounds 1")["cases"]
+    for case in cases:
         quorum, unconfirmed, redis = case["ms"]
         figures = {"Redis, ms": redis, "ratio, `quorum`": redis / quorum, "ratio, `async`": redis / unconfirmed}
         yield "cache-long", f"`{case['command']}`", figures
@@ -170,7 +193,7 @@ def size() -> Iterator[Row]:
     # A label, and the patterns of its figure for Plait and for MariaDB.
     lines = [
         ("load, s", "load: # s", "load: # s"),
-        ("processor time of all servers for the load, s", "three nodes: # s", "processor time # s"),
+        ("CPU time of all servers for the load, s", "three nodes: # s", "processor time # s"),
         ("memory of one server, MB", "a node: memory # MB", "memory # MB"),
         ("disk of one server without its log, MB", "checkpoints # MB", "disk # MB"),
         ("start after a kill, s", "after a kill: # s", "after a kill: # s"),
@@ -225,10 +248,24 @@ def site() -> Iterator[Row]:
                 yield "site", str(web_nodes), {"requests a second": rate}
 
 
+def grading() -> Iterator[Row]:
+    """Grades the solution of each assignment. A wrong program takes less time, because the grader stops at its first failure."""
+    programs = tomllib.loads((TOP / "tests/it/labs/solutions.toml").read_text())
+    for lab in programs:
+        [starter] = TOP.glob(f"labs/{lab}-*/*.py")
+        source = starter.read_text()
+        for old, new in programs[lab]["solution"]["edits"]:
+            source = source.replace(old, new)
+
+        solution = Path(os.environ["PLAIT_HOME"], starter.name)
+        solution.write_text(source)
+        yield "grading", starter.parent.name, {"seconds": seconds(f"plait lab grade {lab} -- python3 {solution}")}
+
+
 def console() -> Iterator[Row]:
     yield from listed("console", run(f"node {TOP}/tests/console/bench.js ready cost"), {
         "from navigation to the first frame in a new browser profile, ms": "ready .*: median # ms",
-        "share of one processor that the console takes with four viewers, %": "takes # %",
+        "share of one CPU that the console takes with four viewers, %": "takes # %",
     })
 
 
@@ -244,7 +281,7 @@ def playground() -> Iterator[Row]:
 
 
 PARTS: list[Callable[[], Iterator[Row]]] = [
-    starts, alone, floor, sql, queries, cache, files, size, backups, projects, site, console, playground,
+    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, site, grading, console, playground,
 ]
 
 

@@ -3,7 +3,8 @@
 
     bench/publish.py DIR
 
-In the page, a table follows a line `<!-- table NAME: HEAD OF THE FIRST COLUMN -->`. The sentences are left as they are.
+In the page, a table follows a line `<!-- table NAME: HEAD OF THE FIRST COLUMN -->`. The sentences, and the tables that
+were not measured, are left as they are. Run it where you have measured: each caption names this CPU and the `plait` on PATH.
 """
 
 import json
@@ -15,10 +16,15 @@ from collections import defaultdict
 from html import escape
 from pathlib import Path
 
+from measure import run
+
 DOCS = Path(__file__).resolve().parent.parent / "docs"
 
 # The samples of each column of each row.
 Table = dict[str, dict[str, list[float]]]
+
+# A table in the page: its name, the head of its first column, its lines, and a caption.
+TABLE = re.compile(r"<!-- table (\S+): (.*) -->\n(?:\n((?:\|.*\n)+)\n\*Plait .*\n)?")
 
 # The chart's groups: a title, a table, and its column.
 CHARTED = [
@@ -53,17 +59,14 @@ def rounded(figure: float) -> str:
 
 
 def cell(samples: list[float]) -> str:
-    """The median, and the distance to the sample that is furthest from it."""
+    """The median, and the range of the samples."""
     if not samples:
         return ""
     if len(samples) < 2:
         sys.exit("a figure has only one run, and so no spread; run bench/measure.py again")
 
-    median = statistics.median(samples)
-    furthest = max(abs(sample - median) for sample in samples)
-    if median == 0:
-        return f"0 ± {rounded(furthest)}"
-    return f"{rounded(median)} ± {100 * furthest / median:.0f} %"
+    low, median, high = map(rounded, [min(samples), statistics.median(samples), max(samples)])
+    return median if low == high else f"{median} ({low}–{high})"
 
 
 def markdown(head: str, table: Table) -> str:
@@ -71,6 +74,24 @@ def markdown(head: str, table: Table) -> str:
     lines = [[head, *columns], ["---", *["--:"] * len(columns)]]
     lines += [[label, *[cell(row.get(column, [])) for column in columns]] for label, row in table.items()]
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
+
+
+def parsed(text: str) -> Table:
+    """The inverse of `markdown`. A cell's samples are its median and the ends of its range."""
+    head, _, *rows = [line[2:-2].split(" | ") for line in text.splitlines()]
+
+    table: Table = {}
+    for label, *cells in rows:
+        figures = [[float(figure) for figure in re.findall(r"[\d.]+", cell.replace(",", ""))] for cell in cells]
+        table[label] = dict(zip(head[1:], figures, strict=True))
+    return table
+
+
+def caption(table: Table) -> str:
+    version = run("plait --version").split()[-1]
+    cpu = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
+    runs = min(len(samples) for row in table.values() for samples in row.values())
+    return f"*Plait {version} on {cpu[1] if cpu else 'an unknown CPU'}, {runs} runs.*"
 
 
 def x_of(ratio: float) -> int:
@@ -120,14 +141,17 @@ def main() -> None:
     tables = read(Path(sys.argv[1]) / "figures.jsonl")
 
     def rewritten(found: re.Match[str]) -> str:
-        name, head = found.groups()
+        name, head, _ = found.groups()
         if name not in tables:
-            sys.exit(f"the table {name} has no figures, and the page may not mix runs; measure all parts")
-        return f"<!-- table {name}: {head} -->\n\n{markdown(head, tables[name])}"
+            return found[0]
+        return f"<!-- table {name}: {head} -->\n\n{markdown(head, tables[name])}\n{caption(tables[name])}\n"
 
     page = DOCS / "BENCHMARKS.md"
-    page.write_text(re.sub(r"<!-- table (\S+): (.*) -->\n(?:\n(?:\|.*\n)+)?", rewritten, page.read_text()))
-    (DOCS / "images/ratios.svg").write_text(chart(tables))
+    text = TABLE.sub(rewritten, page.read_text())
+    page.write_text(text)
+
+    published = {name: parsed(lines) for name, _, lines in TABLE.findall(text) if lines}
+    (DOCS / "images/ratios.svg").write_text(chart(published))
 
 
 if __name__ == "__main__":

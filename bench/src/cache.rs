@@ -2,11 +2,12 @@
 //! Redis with two replicas.
 //!
 //! Each round measures the systems in turn; every second round reverses the order. The results are medians.
-//! Redis replicates asynchronously and writes nothing to disk. A system's CPU time is the sum over its three
-//! servers. With `--long`, the same systems run single long commands instead.
+//! Redis replicates asynchronously, and writes nothing to disk unless `--peer appendonly` asks for that. A system's costs
+//! are sums over its three servers. With `--long`, the same systems run single long commands instead.
 
 mod long;
 
+use crate::files::Scratch;
 use crate::median;
 use crate::sql::settle;
 use plait_client::account;
@@ -20,6 +21,7 @@ use plait_client::say;
 use plait_client::supervise::talk;
 use plait_proto::doors;
 use serde_json::json;
+use std::path::Path;
 use std::process::{ExitCode, Stdio};
 use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
@@ -31,8 +33,10 @@ const WAIT_MAX: Duration = Duration::from_secs(20);
 const WARM_UP_COMMANDS: u32 = 16_000;
 /// The collections that redis-benchmark writes. They are removed after each run.
 const REMOVE: [&str; 5] = ["DEL", "mylist", "myhash", "myset", "myzset"];
-/// Total size of the values, in bytes. Large values get fewer keys than `--keys`.
-const VALUES_BYTES_MAX: usize = 128 << 20;
+/// A warm-up writes at most so many bytes.
+const WARM_UP_BYTES: usize = 256 << 20;
+/// The names of the systems, in the order of the results.
+const SIDES: [&str; 5] = ["quorum", "async", "redis", "redis-always", "redis-everysec"];
 /// Approximate size of one command that loads keys, in bytes.
 const LOAD_BYTES: usize = 256 << 10;
 
@@ -44,9 +48,15 @@ pub struct Args {
     /// Sizes of the values
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "3,1024")]
     bytes: Vec<usize>,
-    /// Number of different keys; fewer if their values would exceed 128 MiB
+    /// Number of different keys; fewer if their values would exceed --mib
     #[arg(long, value_name = "N", default_value_t = 100_000, value_parser = clap::value_parser!(u32).range(1..))]
     keys: u32,
+    /// Largest total size of the values, in MiB
+    #[arg(long, value_name = "N", default_value_t = 128, value_parser = clap::value_parser!(u32).range(1..=65536))]
+    mib: u32,
+    /// What is measured beside Plait
+    #[arg(long, value_enum, default_value = "redis", conflicts_with = "long")]
+    peer: Peer,
     #[command(flatten)]
     long: long::Args,
     /// Commands that each of the 50 clients sends together
@@ -57,9 +67,35 @@ pub struct Args {
     span: Duration,
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]
     rounds: u32,
-    /// The first of three ports for Redis
+    /// The first of nine ports for Redis
     #[arg(long, value_name = "PORT", default_value_t = 24379, value_parser = clap::value_parser!(u16).range(1024..=65400))]
     peer_base: u16,
+}
+
+#[derive(Debug, Clone, Copy, clap::ValueEnum)]
+enum Peer {
+    /// Redis without persistence
+    Redis,
+    /// Also Redis with an append-only file: synced at each write beside `quorum`, and each second beside `async`
+    Appendonly,
+    /// Nothing
+    None,
+}
+
+impl Peer {
+    /// The settings of each Redis.
+    fn settings(self) -> &'static [&'static str] {
+        const ALL: [&str; 3] = [
+            "--appendonly no",
+            "--appendonly yes --appendfsync always",
+            "--appendonly yes --appendfsync everysec",
+        ];
+        match self {
+            Peer::Redis => &ALL[..1],
+            Peer::Appendonly => &ALL,
+            Peer::None => &[],
+        }
+    }
 }
 
 #[derive(Clone)]
@@ -77,8 +113,14 @@ struct Case<'a> {
     pipeline: u32,
 }
 
-/// Elapsed time and server CPU time, both per command.
-type Cost = (Duration, Duration);
+struct Cost {
+    /// Elapsed time, the servers' CPU time, and the bytes that they wrote to disk, each per command.
+    time: Duration,
+    cpu: Duration,
+    disk_bytes: f64,
+    /// The latency of the slowest command.
+    longest_ms: f64,
+}
 
 pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
     let view = talk::view(&ctx.place).await?;
@@ -98,18 +140,28 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
         password: Login::of_cache(&ctx.place)?,
         processes: view.nodes.iter().filter_map(|node| Process::now(node.pid?)).collect(),
     };
-    let (redis, _servers) = start_redis(ctx, args.peer_base).await?;
-    let sides = [plait.empty(&["0", "15"])?, plait.empty(&["1", "2"])?, redis];
-    let measured = match args.long.is_chosen() {
-        true => long::run(ctx, &args.long, args.rounds, &sides).await,
-        false => throughput(ctx, args, &sides).await,
+    let mut sides = vec![plait.empty(&["0", "15"])?, plait.empty(&["1", "2"])?];
+
+    let files = Scratch::inside(&ctx.place.run())?;
+    let mut servers = Vec::new();
+    for (settings, port) in args.peer.settings().iter().zip((args.peer_base..).step_by(3)) {
+        let (redis, started) = start_redis(&files.0, port, settings).await?;
+        sides.push(redis);
+        servers.extend(started);
+    }
+
+    let measured = match sides.first_chunk().filter(|_| args.long.is_chosen()) {
+        Some(three) => long::run(ctx, &args.long, args.rounds, three).await,
+        None => throughput(ctx, args, &sides).await,
     };
     let cleared = sides.iter().try_for_each(|side| side.ask(&["FLUSHDB"]).map(drop));
     measured.and(cleared).map(|()| ExitCode::SUCCESS)
 }
 
-async fn throughput(ctx: &Ctx, args: &Args, sides: &[Side; 3]) -> Res<()> {
-    let head = ["test", "bytes", "pipeline", "1,000/s: quorum, async, Redis", "quorum", "async", "CPU µs"];
+async fn throughput(ctx: &Ctx, args: &Args, sides: &[Side]) -> Res<()> {
+    let names = &SIDES[..sides.len()];
+    let rates_head = format!("1,000/s: {}", names.join(", "));
+    let head = ["test", "bytes", "pipeline", &rates_head, "quorum", "async", "CPU µs", "longest ms"];
     let (mut rows, mut cases) = (vec![head.map(str::to_owned).to_vec()], Vec::new());
     for (&bytes, &pipeline) in
         args.bytes.iter().flat_map(|bytes| args.pipelines.iter().map(move |n| (bytes, n)))
@@ -119,47 +171,76 @@ async fn throughput(ctx: &Ctx, args: &Args, sides: &[Side; 3]) -> Res<()> {
         }
         for test in &args.tests {
             let step = ctx.say.step("bench", format!("{test}, {bytes} bytes, pipeline {pipeline}"));
-            let keys = (args.keys as usize).min(VALUES_BYTES_MAX / bytes.max(1)).max(1);
+            let keys = (args.keys as usize).min(((args.mib as usize) << 20) / bytes.max(1)).max(1);
             let costs = measure(args, &Case { test, bytes, keys, pipeline }, sides).await?;
             step.done("");
-            let rates = costs.map(|(time, _)| 1.0 / time.as_secs_f64());
-            let cpu_us = costs.map(|(_, cpu)| cpu.as_secs_f64() * 1e6);
+
+            let each = |figure: fn(&Cost) -> f64| Vec::from_iter(costs.iter().map(figure));
+            let rates = each(|cost| 1.0 / cost.time.as_secs_f64());
+            let cpu_us = each(|cost| cost.cpu.as_secs_f64() * 1e6);
+            let longest_ms = each(|cost| cost.longest_ms);
+            // Each database is compared with plain Redis, and with the Redis of its own durability.
+            let ratios = |own: usize| {
+                let peers = [2, 3 + own].into_iter().filter_map(|peer| rates.get(peer));
+                listed(peers.map(|peer| rates[own] / peer), 2)
+            };
+
             rows.push(vec![
                 test.clone(),
                 bytes.to_string(),
                 pipeline.to_string(),
-                rates.map(|rate| format!("{:.0}", rate / 1e3)).join(" / "),
-                format!("{:.2}", rates[0] / rates[2]),
-                format!("{:.2}", rates[1] / rates[2]),
-                cpu_us.map(|us| format!("{us:.1}")).join(" / "),
+                listed(rates.iter().map(|rate| rate / 1e3), 1),
+                ratios(0),
+                ratios(1),
+                listed(cpu_us.iter().copied(), 1),
+                listed(longest_ms.iter().copied(), 0),
             ]);
-            cases.push(json!({ "test": test, "bytes": bytes, "keys": keys, "pipeline": pipeline, "per_s": rates, "cpu_us": cpu_us }));
+            cases.push(json!({
+                "test": test, "bytes": bytes, "keys": keys, "pipeline": pipeline, "per_s": rates, "cpu_us": cpu_us,
+                "longest_ms": longest_ms, "disk_bytes": each(|cost| cost.disk_bytes),
+            }));
         }
     }
-    ctx.say.result("bench-cache", json!({ "sides": ["quorum", "async", "redis"], "cases": cases }), || {
-        say::table(&rows)
-    });
+    ctx.say.result("bench-cache", json!({ "sides": names, "cases": cases }), || say::table(&rows));
     Ok(())
 }
 
-async fn measure(args: &Args, case: &Case<'_>, sides: &[Side; 3]) -> Res<[Cost; 3]> {
-    let mut commands = [0; 3];
-    for (side, commands) in sides.iter().zip(&mut commands) {
-        // The keys have the names that redis-benchmark uses. Without them, GET would only read missing keys.
-        side.ask(&["FLUSHDB"])?;
-        let value = "x".repeat(case.bytes);
-        side.load(&["MSET"], case.keys, |n| vec![format!("key:{n:012}"), value.clone()])?;
-        let least = WARM_UP_COMMANDS.min((2 * VALUES_BYTES_MAX / case.bytes.max(1)).max(100) as u32);
-        let (time, _) = side.run(case, least).await?;
-        *commands = (args.span.div_duration_f64(time) as u32).max(least);
-    }
-    let mut runs: [(Vec<Duration>, Vec<Duration>); 3] = Default::default();
-    for round in 0..args.rounds {
-        for at in if round % 2 == 0 { [0, 1, 2] } else { [2, 1, 0] } {
-            runs[at].extend([sides[at].run(case, commands[at]).await?]);
+fn listed(figures: impl Iterator<Item = f64>, places: usize) -> String {
+    Vec::from_iter(figures.map(|figure| format!("{figure:.places$}"))).join(" / ")
+}
+
+async fn measure(args: &Args, case: &Case<'_>, sides: &[Side]) -> Res<Vec<Cost>> {
+    let mut runs: Vec<Vec<Cost>> = sides.iter().map(|_| Vec::new()).collect();
+    let mut order = Vec::from_iter(0..sides.len());
+    for _ in 0..args.rounds {
+        for &at in &order {
+            runs[at].push(measure_once(args, case, &sides[at]).await?);
         }
+        order.reverse();
     }
-    Ok(runs.map(|(mut times, mut cpus)| (median(&mut times), median(&mut cpus))))
+
+    let summary = |runs: Vec<Cost>| Cost {
+        time: median(&mut Vec::from_iter(runs.iter().map(|run| run.time))),
+        cpu: median(&mut Vec::from_iter(runs.iter().map(|run| run.cpu))),
+        disk_bytes: runs.iter().map(|run| run.disk_bytes).sum::<f64>() / runs.len() as f64,
+        longest_ms: runs.iter().map(|run| run.longest_ms).fold(0.0, f64::max),
+    };
+    Ok(runs.into_iter().map(summary).collect())
+}
+
+/// Fills one database, measures it, and empties it. So Plait's cache is never larger than that of Redis.
+async fn measure_once(args: &Args, case: &Case<'_>, side: &Side) -> Res<Cost> {
+    // The keys have the names that redis-benchmark uses. Without them, GET would only read missing keys.
+    let value = "x".repeat(case.bytes);
+    side.load(&["MSET"], case.keys, |n| vec![format!("key:{n:012}"), value.clone()])?;
+
+    let least = WARM_UP_COMMANDS.min((WARM_UP_BYTES / case.bytes.max(1)).max(100) as u32);
+    let warm_up = side.run(case, least).await?;
+    let commands = (args.span.div_duration_f64(warm_up.time) as u32).max(least);
+    let cost = side.run(case, commands).await?;
+
+    side.ask(&["FLUSHDB"])?;
+    Ok(cost)
 }
 
 impl Side {
@@ -212,26 +293,41 @@ impl Side {
         self.processes.iter().filter_map(Process::cpu).sum()
     }
 
+    /// The bytes that the three servers have written to disk since their starts.
+    fn disk_bytes(&self) -> u64 {
+        let written = |process: &Process| {
+            let counters = std::fs::read_to_string(format!("/proc/{}/io", process.pid)).ok()?;
+            counters.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok())
+        };
+        self.processes.iter().filter_map(written).sum()
+    }
+
     async fn run(&self, Case { test, bytes, keys, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {
         let Side { port, db, .. } = self;
         let words = format!(
             "--csv -c 50 -p {port} --dbnum {db} -t {test} -d {bytes} -r {keys} -P {pipeline} -n {commands}"
         );
         let before = self.cpu();
+        let disk_before = self.disk_bytes();
         let mut command = Command::new("redis-benchmark");
         command.args(words.split(' ')).args(self.password.iter().flat_map(|password| ["-a", password]));
         let output = command.output().await.map_err(missing)?;
         let used = self.cpu().saturating_sub(before);
+        let disk_bytes = self.disk_bytes().saturating_sub(disk_before) as f64 / f64::from(commands);
         self.ask(&REMOVE)?;
+
         let text = String::from_utf8_lossy(&output.stdout);
-        let rate = text.lines().last().and_then(|line| line.split("\",\"").nth(1)?.parse::<f64>().ok());
+        // A line has the test's name, its rate, and latencies that end with the longest.
+        let fields = text.lines().last().unwrap_or_default().split('"');
+        let figures: Vec<f64> = fields.filter_map(|field| field.parse().ok()).collect();
         let failed = || {
             Fail::state(
                 format!("redis-benchmark {words} has no result"),
                 String::from_utf8_lossy(&output.stderr),
             )
         };
-        Ok((Duration::from_secs_f64(1.0 / rate.ok_or_else(failed)?), used / commands))
+        let [rate, .., longest_ms] = figures[..] else { return Err(failed()) };
+        Ok(Cost { time: Duration::from_secs_f64(1.0 / rate), cpu: used / commands, disk_bytes, longest_ms })
     }
 }
 
@@ -241,17 +337,18 @@ fn missing(why: std::io::Error) -> Fail {
 }
 
 /// Starts a Redis primary and two replicas. Dropping the returned `Child` handles stops the servers.
-async fn start_redis(ctx: &Ctx, port: u16) -> Res<(Side, Vec<Child>)> {
+async fn start_redis(dir: &Path, port: u16, settings: &str) -> Res<(Side, Vec<Child>)> {
     let start = |n: u16| {
+        let own = port + n;
         let mut words = format!(
-            "--bind 127.0.0.1 --port {} --repl-diskless-sync-delay 0 --repl-diskless-load swapdb",
-            port + n
+            "--bind 127.0.0.1 --port {own} --repl-diskless-sync-delay 0 --repl-diskless-load swapdb \
+             --appendfilename {own}.aof {settings}"
         );
         if n > 0 {
             words += &format!(" --replicaof 127.0.0.1 {port}");
         }
         let mut command = Command::new("redis-server");
-        command.args(words.split(' ')).args(["--save", ""]).current_dir(ctx.place.run());
+        command.args(words.split(' ')).args(["--save", ""]).current_dir(dir);
         command.stdout(Stdio::null()).kill_on_drop(true).spawn().map_err(missing)
     };
     let servers: Vec<Child> = (0..3).map(start).collect::<Res<_>>()?;

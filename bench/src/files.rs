@@ -65,10 +65,10 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
 }
 
 /// A directory for one measurement. Dropping the value removes it.
-struct Scratch(PathBuf);
+pub(crate) struct Scratch(pub PathBuf);
 
 impl Scratch {
-    fn inside(parent: &Path) -> Res<Scratch> {
+    pub fn inside(parent: &Path) -> Res<Scratch> {
         let path = parent.join(format!("plait-bench-{}", std::process::id()));
         fs::create_dir(&path).map_err(|error| Fail::file("create", &path, &error))?;
         Ok(Scratch(path))

@@ -40,7 +40,7 @@ pub struct Args {
     /// With --long: size of the large value
     #[arg(long, value_name = "MiB", default_value_t = 100, requires = "long", value_parser = clap::value_parser!(u16).range(1..=512))]
     value_mib: u16,
-    /// With --long: connect to the primary, not to the front door
+    /// With --long: connect to the primary, not to the proxy
     #[arg(long, requires = "long")]
     direct: bool,
 }
