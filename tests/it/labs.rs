@@ -2,6 +2,8 @@
 //!
 //! Each test has its own directory and ports, so these tests run side by side.
 
+mod assignments;
+
 use plait_tests::cluster::{Ran, binary, generous, run};
 use plait_tests::ports::Ports;
 use serde_json::Value;
@@ -314,4 +316,24 @@ mod long {
             println!("{number}: {ending}");
         }
     }
+}
+
+#[test]
+fn a_restart_erases_neither_a_hint_nor_a_solve_and_sql_warns_of_the_lab() {
+    let learner = Learner::new("attempts");
+    for line in ["start 1", "predict a", "hint", "solve", "start 1", "predict b", "export"] {
+        learner.plait(&Vec::from_iter(["lab"].into_iter().chain(line.split(' ')))).ok();
+    }
+
+    let report = std::fs::read_to_string(learner.home.join("plait-labs.md")).expect("the export");
+    for part in [
+        "Exported by ",
+        "predicted (a); steps done by plait lab solve; hints used: 1",
+        "predicted (b); steps done by the learner; hints used: 0",
+    ] {
+        assert!(report.contains(part), "{part} is missing in {report}");
+    }
+
+    let astray = learner.plait(&["sql", "DROP TABLE orders"]);
+    assert!(astray.err.contains("For the lab: plait --name lab sql"), "{astray}");
 }

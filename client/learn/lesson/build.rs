@@ -17,7 +17,7 @@ fn main() {
     let mut code = String::from("&[");
     for lab in entries(&root).iter().filter(|path| path.is_dir()) {
         write!(code, "({:?}, &[", name(lab)).expect("a string takes all");
-        for file in entries(lab) {
+        for file in entries(lab).into_iter().filter(|path| path.is_file()) {
             write!(code, "({:?}, include_bytes!({file:?})),", name(&file)).expect("a string takes all");
         }
         code += "]),";

@@ -1,5 +1,7 @@
 //! `plait lab` leads through a lab: question, prediction, steps, checks, result.
 
+mod assignment;
+
 use crate::cli::Ctx;
 use crate::say::{self, print_line};
 use clap::{Args, Subcommand};
@@ -33,6 +35,7 @@ pub struct LabArgs {
 #[derive(Debug, Subcommand)]
 pub enum LabVerb {
     /// List the labs
+    #[command(alias = "list")]
     Ls,
     /// Start a lab on a cluster of its own, in place of the lab that is under way
     #[command(name = "start")]
@@ -60,6 +63,8 @@ pub enum LabVerb {
     },
     /// Check whether the lab is done: exit code 0 if it is, 1 if not
     Check,
+    /// Grade your program for an assignment, on a private cluster: exit code 0 if it passes, 1 if not
+    Grade(assignment::GradeArgs),
     /// Give the next hint
     Hint,
     /// Do all steps, on a fresh cluster
@@ -97,6 +102,17 @@ pub(crate) fn mention(ctx: &Ctx, words: &[String]) {
 }
 
 async fn start(ctx: &Ctx, name: Option<String>, labs: Option<&Path>, is_real: bool) -> Res<()> {
+    // An instructor's lab keeps its number, even if an assignment has it too.
+    if let Some(name) = name.as_ref().filter(|name| plait_labs::find(name, labs).is_err())
+        && let Some(found) = plait_labs::assignment::find(name, labs)?
+    {
+        if is_real {
+            return Err(Fail::usage(format!("{} has no real services", found.id), "it is an assignment")
+                .next("leave out --real"));
+        }
+        return assignment::start(ctx, &found, name);
+    }
+
     let control = ctx.control();
     let lab =
         name.map_or_else(|| Ok(Sitting::current(&control)?.lab), |name| plait_labs::find(&name, labs))?;
@@ -128,6 +144,7 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
             ctx.say.result("lab-check", json!(record), || checked(ctx, &record));
             return Ok(if record.passed { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) });
         }
+        LabVerb::Grade(args) => return assignment::grade(ctx, &args, labs.as_deref()).await,
         LabVerb::Hint => {
             let mut sitting = current()?;
             sitting.hint()?;
@@ -169,7 +186,18 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
 
 fn ls(ctx: &Ctx, more: Option<&Path>) -> Res<()> {
     let labs = plait_labs::list(&ctx.control(), more)?;
-    ctx.say.result("labs", json!({ "labs": labs }), || {
+    let records = plait_labs::records(&ctx.control());
+    let listed = |it: plait_labs::assignment::Assignment| plait_labs::Listed {
+        number: it.id.split('-').next().and_then(|number| number.parse().ok()),
+        title: it.task.title,
+        minutes: it.task.minutes,
+        passed: records.iter().any(|record| record.id == it.id && record.passed),
+        under_way: false,
+        id: it.id,
+    };
+    let assignments = Vec::from_iter(plait_labs::assignment::every(more)?.into_iter().map(listed));
+
+    ctx.say.result("labs", json!({ "labs": labs, "assignments": assignments }), || {
         let row = |lab: &plait_labs::Listed| {
             let state = if lab.under_way {
                 "under way"
@@ -180,7 +208,8 @@ fn ls(ctx: &Ctx, more: Option<&Path>) -> Res<()> {
             };
             vec![lab.id.clone(), lab.title.clone(), format!("{} min", lab.minutes), state.to_owned()]
         };
-        format!("{}\nBegin with: plait lab start 1", say::table(&labs.iter().map(row).collect::<Vec<_>>()))
+        let [labs, assignments] = [&labs, &assignments].map(|list| say::table(&Vec::from_iter(list.iter().map(row))));
+        format!("{labs}\nAssignments, in which you write the program:\n{assignments}\nBegin with: plait lab start 1")
     });
     Ok(())
 }

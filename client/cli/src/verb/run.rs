@@ -75,23 +75,29 @@ async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Resul
     Ok(async { started?.await }.await)
 }
 
-pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
-    let users_umask = umask(Mode::RWXG | Mode::RWXO);
+/// Gives `work` the place for a cluster, which is removed afterwards, also if this process is killed.
+pub(super) async fn on_private_cluster<T>(ctx: &Ctx, work: impl AsyncFnOnce(&Context) -> Res<T>) -> Res<T> {
     let temporary = std::path::absolute(std::env::temp_dir()).unwrap_or_else(|_| "/tmp".into());
     let home = temporary.join(format!("plait-run-{}", &home::secret()?[..10]));
     std::fs::create_dir(&home).map_err(|e| Fail::file("make", &home, &e))?;
 
     let mut private = Context::new(Place::new(home, "default")?, None);
     private.timeout = ctx.timeout;
+    private.undoer = ctx.control().undoer;
     let mut reaper = owner::appoint(&private.place, Process::myself(), Removal::Home)?;
-    let what = format!("can't run {}", args.command[0].display());
-    let outcome = serve(&private, args, users_umask).await;
+    let outcome = work(&private).await;
 
     // If this fails, the reaper tries again.
     owner::end(&private.after_cancellation(), Removal::Home).await?;
     let _ = reaper.kill().and_then(|()| reaper.wait());
+    outcome
+}
 
-    match outcome? {
+pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
+    let users_umask = umask(Mode::RWXG | Mode::RWXO);
+    let what = format!("can't run {}", args.command[0].display());
+
+    match on_private_cluster(ctx, async |private| serve(private, args, users_umask).await).await? {
         Ok(status) => {
             status.signal().into_iter().for_each(signals::share_end);
             // A shell reports a signal in the same way.

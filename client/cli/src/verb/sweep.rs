@@ -16,7 +16,7 @@ const LISTED_MAX: usize = 5;
 
 #[derive(Debug, clap::Args)]
 pub struct SweepArgs {
-    /// The command that does one operation, with the variables of `plait env` and a new name in $PLAIT_ORDER; exit code 0 means confirmed [default: a buyer of the site's shop]
+    /// The command that does one operation, with the variables of `plait env` and a new name in $PLAIT_ORDER; exit code 0 means acknowledged [default: a buyer of the site's shop]
     #[arg(last = true, value_name = "COMMAND", group = "application")]
     words: Vec<String>,
     /// The same as a line for the shell
@@ -176,6 +176,7 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         time_limit: args.time_limit,
         command_limit: args.command_limit,
         junit: args.junit,
+        rubric: None,
     };
     let swept = plait_sweep::sweep(&ctx.control(), &options).await?;
 

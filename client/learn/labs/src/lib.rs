@@ -3,6 +3,7 @@
 //! `plait-lesson` reads them. `sitting` is the one lab under way, with its cluster. `runner` carries out steps, `facts`
 //! finds what checks ask for, and `record` keeps the results. Nothing here prints.
 
+mod attempts;
 mod facts;
 pub mod journal;
 mod record;
@@ -13,8 +14,8 @@ use plait_lesson::{folder, lab, rules};
 
 pub use folder::{all, find};
 pub use lab::{Lab, Question, letter};
-pub use plait_lesson::markup;
-pub use plait_lesson::record::{Checked, Listed, Ran, Record, Shown, report};
-pub use record::{list, records};
+pub use plait_lesson::record::{Checked, Listed, Ran, Record, Shown};
+pub use plait_lesson::{assignment, markup};
+pub use record::{keep_grade, list, records, report};
 pub use runner::Runner;
 pub use sitting::Sitting;

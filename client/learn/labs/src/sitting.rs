@@ -218,6 +218,13 @@ impl Sitting {
     }
 
     fn save(&self) -> Res<()> {
+        let State { id, ready_us, prediction, hints, solved, .. } = &self.state;
+        let predicted =
+            prediction.map_or("no prediction".to_owned(), |at| format!("predicted ({})", letter(at)));
+        let who = if *solved { "plait lab solve" } else { "the learner" };
+        let attempt = format!("{predicted}; steps done by {who}; hints used: {hints}");
+        crate::attempts::note(&shelf(&self.ctx), id, *ready_us, attempt)?;
+
         home::replace(
             &self.ctx.place.lab().join("state.json"),
             &serde_json::to_string(&self.state).expect("a state is JSON"),

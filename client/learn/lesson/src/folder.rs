@@ -3,12 +3,15 @@
 use crate::lab::{Lab, Plan};
 use crate::rules;
 use plait_words::fail::{Fail, Res, nearest};
+use plait_words::text::{decode, line_at, toml_error};
 use std::collections::BTreeMap;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-type Files = &'static [(&'static str, &'static [u8])];
-const BUILT_IN: &[(&str, Files)] = include!(concat!(env!("OUT_DIR"), "/built_in.rs"));
+/// The files of a folder, by name.
+pub(crate) type Files = BTreeMap<String, Vec<u8>>;
+type Included = &'static [(&'static str, &'static [u8])];
+const BUILT_IN: &[(&str, Included)] = include!(concat!(env!("OUT_DIR"), "/built_in.rs"));
 
 /// Bounds on a lab's folder: the number of files, the size of `lab.toml` and `text.md`, and the size of other files.
 const FILES_MAX: usize = 64;
@@ -22,18 +25,11 @@ pub fn all(more: Option<&Path>) -> Res<Vec<Lab>> {
 
 /// All labs: the built-in ones, then those in the directory `more`. That is one lab's folder, or holds such folders.
 pub fn every(more: Option<&Path>) -> Res<Vec<Lab>> {
-    let built_in = |(id, files): &(&str, Files)| {
-        parse(
-            id,
-            Path::new(id),
-            files.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.to_vec())).collect(),
-        )
-    };
-    let mut labs = BUILT_IN.iter().map(built_in).collect::<Res<Vec<Lab>>>()?;
+    let built_in = built_in("lab.toml").map(|(id, files)| parse(id, Path::new(id), files));
+    let mut labs = built_in.collect::<Res<Vec<Lab>>>()?;
     let Some(dir) = more else { return Ok(labs) };
-    let mut folders = if dir.join("lab.toml").exists() { vec![dir.to_owned()] } else { entries(dir)? };
-    folders.retain(|folder| folder.join("lab.toml").exists());
-    if folders.is_empty() {
+    let folders = folders_with("lab.toml", dir)?;
+    if folders.is_empty() && folders_with(crate::assignment::FILE, dir)?.is_empty() {
         return Err(Fail::usage(
             format!("{} has no lab", dir.display()),
             "a lab is a folder with lab.toml and text.md",
@@ -46,6 +42,20 @@ pub fn every(more: Option<&Path>) -> Res<Vec<Lab>> {
         labs.push(lab);
     }
     Ok(labs)
+}
+
+/// The built-in folders that have a file of this name.
+pub(crate) fn built_in(file: &str) -> impl Iterator<Item = (&'static str, Files)> {
+    let owned = |(name, bytes): &(&str, &[u8])| ((*name).to_owned(), bytes.to_vec());
+    let all = BUILT_IN.iter().map(move |(id, files)| (*id, Files::from_iter(files.iter().map(owned))));
+    all.filter(move |(_, files)| files.contains_key(file))
+}
+
+/// This directory if it has a file of this name, or else its folders that have one.
+pub(crate) fn folders_with(file: &str, dir: &Path) -> Res<Vec<PathBuf>> {
+    let mut folders = if dir.join(file).exists() { vec![dir.to_owned()] } else { entries(dir)? };
+    folders.retain(|folder| folder.join(file).exists());
+    Ok(folders)
 }
 
 /// Finds a lab by its number, its id, its id without the number, or the path of its folder.
@@ -86,6 +96,17 @@ fn unreadable(path: &Path, why: String) -> Fail {
 
 /// Reads a folder. The lab's id is `id`, or else the folder's name. Folders inside it are ignored.
 pub fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
+    let files = files_in(dir)?;
+    let named = id.map_or_else(|| Path::new(".").join(dir).display().to_string(), str::to_owned);
+    Ok(Lab { named, ..parse(id.unwrap_or(&name_of(dir)?), dir, files)? })
+}
+
+pub(crate) fn name_of(dir: &Path) -> Res<String> {
+    let whole = dir.canonicalize().map_err(|e| unreadable(dir, e.to_string()))?;
+    Ok(whole.file_name().unwrap_or_default().to_string_lossy().into_owned())
+}
+
+pub(crate) fn files_in(dir: &Path) -> Res<Files> {
     let paths: Vec<PathBuf> = entries(dir)?.into_iter().filter(|path| path.is_file()).collect();
     if paths.len() > FILES_MAX {
         return Err(unreadable(
@@ -107,40 +128,39 @@ pub fn read(dir: &Path, id: Option<&str>) -> Res<Lab> {
         }
         files.insert(name(&path), bytes);
     }
-    let own = name(&dir.canonicalize().map_err(|e| unreadable(dir, e.to_string()))?);
-    let named = id.map_or_else(|| Path::new(".").join(dir).display().to_string(), str::to_owned);
-    Ok(Lab { named, ..parse(id.unwrap_or(&own), dir, files)? })
+    Ok(files)
 }
 
-pub fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
-    let wrong = |file: &str, line: usize, why: &str| {
-        Fail::usage(
-            format!("the lab '{id}' can't be used"),
-            format!("{}, line {line}: {why}", dir.join(file).display()),
-        )
+fn wrong(id: &str, path: &Path, line: usize, why: &str) -> Fail {
+    Fail::usage(format!("the lab '{id}' can't be used"), format!("{}, line {line}: {why}", path.display()))
         .next("correct that line; docs/learn/labs.md describes the format")
-    };
-    let text = |file: &str| match files.get(file) {
+}
+
+pub(crate) fn text_of(id: &str, dir: &Path, files: &Files, file: &str) -> Res<String> {
+    match files.get(file) {
         None => Err(unreadable(dir, format!("it has no {file}"))),
         Some(bytes) if bytes.len() > TEXT_BYTES_MAX => {
             Err(unreadable(&dir.join(file), format!("it has more than {} KiB", TEXT_BYTES_MAX >> 10)))
         }
-        Some(bytes) => plait_words::text::decode(bytes)
-            .map_err(|line| wrong(file, line, "this is not UTF-8; save the file as UTF-8")),
-    };
-    let (source, text) = (text("lab.toml")?, text("text.md")?);
-    let at = |byte: usize, why: &str| {
-        wrong(
-            "lab.toml",
-            source.as_bytes()[..byte.min(source.len())].split(|byte| *byte == b'\n').count(),
-            why,
-        )
-    };
-    let plan: Plan = toml::from_str(&source).map_err(|e| {
-        let byte = e.span().map_or(0, |span| span.start);
-        at(byte, &plait_words::text::toml_error(e.message(), plait_words::text::line_at(&source, byte).1))
-    })?;
-    rules::check(&plan).map_err(|(byte, why)| at(byte, &why))?;
+        Some(bytes) => decode(bytes)
+            .map_err(|line| wrong(id, &dir.join(file), line, "this is not UTF-8; save the file as UTF-8")),
+    }
+}
+
+pub(crate) fn from_toml<T: serde::de::DeserializeOwned>(id: &str, path: &Path, source: &str) -> Res<T> {
+    toml::from_str(source).map_err(|e| {
+        let (number, line) = line_at(source, e.span().map_or(0, |span| span.start));
+        wrong(id, path, number, &toml_error(e.message(), line))
+    })
+}
+
+pub fn parse(id: &str, dir: &Path, files: BTreeMap<String, Vec<u8>>) -> Res<Lab> {
+    let source = text_of(id, dir, &files, "lab.toml")?;
+    let text = text_of(id, dir, &files, "text.md")?;
+
+    let path = dir.join("lab.toml");
+    let plan: Plan = from_toml(id, &path, &source)?;
+    rules::check(&plan).map_err(|(byte, why)| wrong(id, &path, line_at(&source, byte).0, &why))?;
     Ok(Lab {
         id: id.to_owned(),
         text: text.trim().to_owned(),

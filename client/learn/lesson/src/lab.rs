@@ -35,7 +35,7 @@ impl Lab {
 
     /// True for its id, its id without the number, and its number, as in `3` or `03`.
     pub fn is_named(&self, name: &str) -> bool {
-        self.id == name || self.short_id() == name || name.parse().is_ok_and(|n| self.number() == Some(n))
+        is_name_of(&self.id, name)
     }
 
     pub fn title(&self) -> &str {
@@ -91,6 +91,12 @@ impl Lab {
     pub fn ending(&self) -> &str {
         self.real().map_or(self.plan.ending.get_ref(), |real| &real.ending)
     }
+}
+
+/// See [`Lab::is_named`].
+pub(crate) fn is_name_of(id: &str, name: &str) -> bool {
+    let (number, short) = id.split_once('-').unwrap_or((id, id));
+    id == name || short == name || name.parse::<u32>().is_ok_and(|n| number.parse() == Ok(n))
 }
 
 /// The letter of the answer with this index.

@@ -3,6 +3,7 @@
 //! `folder` reads a lab, and `lab` and `rules` say what it may contain. `facts` judges its checks, `record` is its
 //! result, and `markup` lays out its introduction. Nothing here runs a step.
 
+pub mod assignment;
 pub mod facts;
 pub mod folder;
 pub mod lab;

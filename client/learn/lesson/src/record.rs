@@ -87,6 +87,8 @@ pub struct Record {
     /// Number of hints that were asked for.
     pub hints: usize,
     pub solved_by_plait: bool,
+    /// One line for each attempt, oldest first. The other fields are those of one attempt.
+    pub attempts: Vec<String>,
 }
 
 impl Record {
@@ -112,7 +114,7 @@ impl Record {
 }
 
 /// Makes one line of Markdown that shows this text as it is.
-fn escaped(text: &str) -> String {
+pub fn escaped(text: &str) -> String {
     let mut line = String::new();
     for sign in text.chars() {
         if "\\`*_~[]<>&#".contains(sign) {
@@ -141,11 +143,11 @@ pub fn report(records: &[Record]) -> String {
             }
         };
         let how = if record.solved_by_plait { "plait lab solve" } else { "the learner" };
-        part("Work", vec![format!("steps done by {how}; hints used: {}", record.hints)]);
-        part(
-            "Question and prediction",
-            [record.question.clone()].into_iter().chain(record.prediction.clone()).collect(),
-        );
+        let work = format!("steps done by {how}; hints used: {}", record.hints);
+        part("Attempts", if record.attempts.is_empty() { vec![work] } else { record.attempts.clone() });
+
+        let question = Some(record.question.clone()).filter(|text| !text.is_empty());
+        part("Question and prediction", question.into_iter().chain(record.prediction.clone()).collect());
         part("Commands, with their times in UTC", record.commands.clone());
         part("Faults", record.faults.clone());
         let check = |check: &Checked| {

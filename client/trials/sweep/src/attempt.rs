@@ -189,9 +189,10 @@ impl Runner<'_> {
     /// The fate of a case with these runs, and its reason. A harm or a difference counts only if each run has it.
     pub fn fate(&self, runs: &[Ran]) -> (Fate, String) {
         let harm = |ran: &Ran| {
-            ran.harm
-                .clone()
-                .filter(|it| ran.hit().is_some() && (!ran.has_hung() || it.damage == Damage::Stuck))
+            ran.harm.clone().filter(|it| {
+                ran.hit().is_some()
+                    && (!ran.has_hung() || matches!(it.damage, Damage::Stuck | Damage::GaveUp))
+            })
         };
         let (first, last) = (&runs[0], &runs[runs.len() - 1]);
         match (harm(first), harm(last)) {

@@ -109,6 +109,7 @@ impl Choice<'_> {
             && !self.baseline.is_of_settle(request);
 
         match failure {
+            _ if options.rubric.as_ref().is_some_and(|rubric| !rubric.faults.contains(&failure)) => false,
             // Galera repeats a single statement that came as text, once. A new row hardly meets two conflicts.
             Failure::Conflict => {
                 let is_repeated =

@@ -140,7 +140,7 @@ pub(crate) struct Gauge<'a> {
     pub now: Reading,
     /// The time that its readings have taken.
     pub spent: Duration,
-    cache: Cache<'a>,
+    pub cache: Cache<'a>,
     mark: String,
     tables: BTreeMap<String, Table>,
     /// The tables that any run has written, and the keys that several have.

@@ -17,7 +17,7 @@ const SHOWN_AFTER: usize = 6;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `lost`, `doubled`, `check` or `stuck`.
+    /// `lost`, `doubled`, `check` or `stuck`; in an assignment also `gave-up`.
     pub harm: &'static str,
     /// The harm of the first case, and its failure, as clauses.
     pub outcome: String,
@@ -41,16 +41,16 @@ pub struct Finding {
 #[derive(Debug, Clone, Serialize)]
 pub struct Message {
     /// 2 for the second run of a race, otherwise 1.
-    run: u8,
+    pub run: u8,
     /// The number of its connection within the diagram, from 1, and who has opened that.
-    lane: usize,
-    client: String,
+    pub lane: usize,
+    pub client: String,
     service: Service,
-    request: String,
-    answer: String,
-    is_failure: bool,
+    pub request: String,
+    pub answer: String,
+    pub is_failure: bool,
     /// The number of requests before it that are not shown.
-    skipped: usize,
+    pub skipped: usize,
 }
 
 /// Names a request, as in "the 2nd `COMMIT` of `DELETE FROM carts`".
@@ -172,6 +172,10 @@ fn sequence(ran: &Ran) -> Vec<Message> {
 
 /// The command that tries only this case.
 pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
+    if let Some(rubric) = &options.rubric {
+        return rubric.repeat.clone();
+    }
+
     let once = [
         ("before", &options.before),
         ("command", &options.command),

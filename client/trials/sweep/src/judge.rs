@@ -17,6 +17,8 @@ pub(crate) enum Damage {
     Broken(usize),
     /// The application does not work again.
     Stuck,
+    /// The command of an assignment has not succeeded.
+    GaveUp,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +34,7 @@ impl Damage {
             Damage::Doubled => "doubled",
             Damage::Broken(_) => "check",
             Damage::Stuck => "stuck",
+            Damage::GaveUp => "gave-up",
         }
     }
 

@@ -23,6 +23,7 @@ mod junit;
 mod proxy;
 mod reaction;
 mod review;
+mod rubric;
 mod runs;
 mod shell;
 mod stage;
@@ -32,6 +33,7 @@ mod workers;
 
 pub use finding::Finding;
 pub use review::{ACCEPTED_FILE, Group};
+pub use rubric::{Rubric, Rule};
 pub use shell::{ASIDE_VARIABLE, EndCommands};
 pub use verdict::{Counts, Swept};
 
@@ -59,7 +61,7 @@ const NOTE_EVERY: Duration = Duration::from_secs(30);
 /// The usual [`Options::wait_limit`]. Many queues deliver a job again within 90 s.
 pub const WAIT_LIMIT: Duration = Duration::from_secs(100);
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Default, Clone)]
 pub struct Options {
     /// A command for the shell, whose exit code 0 confirms the order `$PLAIT_ORDER`. `None`: the buyer of the site's shop.
     pub command: Option<String>,
@@ -92,11 +94,13 @@ pub struct Options {
     /// The longest time for any one command.
     pub command_limit: Duration,
     pub junit: Option<PathBuf>,
+    /// Set if the sweep grades an assignment.
+    pub rubric: Option<Rubric>,
 }
 
 impl Options {
     fn has_checks(&self) -> bool {
-        self.checks.len() + self.check_commands.len() > 0
+        self.checks.len() + self.check_commands.len() > 0 || self.rubric.is_some()
     }
 }
 
@@ -175,7 +179,10 @@ async fn try_all(
         let is_late = tried.case.failure == Failure::AnswerLate
             && !runner.options.all
             && runner.options.cases.is_empty();
-        if !is_alive {
+        if harmful > 0 && runner.options.rubric.is_some() {
+            (tried.fate, tried.why) = (Fate::LeftOut, "an earlier case has failed".to_owned());
+            continue;
+        } else if !is_alive {
             (tried.fate, tried.why) = (
                 Fate::NotReached,
                 "the application no longer works; --worker and --before can renew it".to_owned(),
@@ -227,7 +234,7 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
     let mut runner = Runner::new(&trial, options, subject).await?;
     run.step("record", "running the command without a fault", async |step| runner.record(step).await).await?;
 
-    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks();
+    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none();
     let mut cases =
         Choice { baseline: &runner.baseline, options, judges_races: runner.judges_races(), shares_locks }
             .cases();

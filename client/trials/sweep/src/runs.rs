@@ -239,6 +239,9 @@ impl<'a> Runner<'a> {
     }
 
     pub async fn broken(&mut self, order: u64) -> Res<Option<Harm>> {
+        if let Some(rubric) = &self.options.rubric {
+            return rubric.broken(&mut self.gauge.sql, &mut self.gauge.cache, &self.stage.name(order)).await;
+        }
         judge::broken(self.options, &mut self.gauge.sql, &self.stage.shell, &self.stage.name(order)).await
     }
 
@@ -388,6 +391,10 @@ impl<'a> Runner<'a> {
         while self.wait_on(&mut ran, limit).await? {
             self.judge(&mut ran, &before).await?;
             limit = self.time_to_pass(&ran);
+        }
+
+        if ran.harm.is_none() && self.options.rubric.is_some() {
+            ran.harm = crate::rubric::gave_up(&ran);
         }
 
         let has_lasted = ran.waited() >= self.options.wait_limit;

@@ -135,6 +135,7 @@ pub(crate) async fn finish(
         (false, false) => "no write was lost or doubled",
     };
     let outside = outside(runner, runner.window().await?);
+    doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(cases)));
     doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {

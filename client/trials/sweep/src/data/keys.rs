@@ -89,6 +89,11 @@ impl<'a> Cache<'a> {
         })
     }
 
+    /// The answer to a command in database 0, or 0 if that is no integer. Spaces separate its words.
+    pub async fn integer(&mut self, command: &str) -> Res<i64> {
+        Ok(self.ask(0, &Vec::from_iter(command.split_whitespace())).await?.number().unwrap_or(0))
+    }
+
     pub(super) async fn state(&mut self, database: u32, key: &str, mark: &str) -> Res<State> {
         let (mut state, kind) = (State::default(), string(self.ask(database, &["TYPE", key]).await?));
         // Each type has a command for its size, one for its elements, and so many answers for each element.

@@ -1,0 +1,95 @@
+//! Grades the starter of each assignment, its solutions, and the wrong programs of `solutions.toml`.
+
+use super::Learner;
+use plait_tests::need;
+use serde_json::Value;
+use std::process::Command;
+
+fn has_drivers() -> bool {
+    let python = Command::new("python3").args(["-c", "import pymysql, redis"]).output();
+    need::met("pymysql", python.is_ok_and(|ran| ran.status.success()), "is not installed, or redis-py is not")
+}
+
+/// `fails` is a part of the reason, or `None` if the program must pass.
+#[track_caller]
+fn grade(learner: &Learner, lab: &str, command: &[&str], fails: Option<&str>) {
+    let ran =
+        learner.plait(&[&["lab", "grade", lab, "--json", "--junit", "junit.xml", "--"], command].concat());
+    assert_eq!(ran.code, Some(fails.is_some().into()), "{ran}");
+    assert!(ran.json()["reason"].as_str().unwrap().contains(fails.unwrap_or("did its task")), "{ran}");
+
+    let junit = std::fs::read_to_string(learner.home.join("junit.xml")).unwrap();
+    assert_eq!(junit.contains("failures=\"0\" errors=\"0\""), fails.is_none(), "{junit}");
+}
+
+/// Grades each program as often as `times` says for its name.
+fn grade_programs(test: &str, lab: &str, times: fn(&str) -> usize) {
+    if !has_drivers() {
+        return;
+    }
+    let learner = Learner::new(&format!("{test}-{lab}"));
+    let started = learner.plait(&["lab", "start", lab, "--json"]).ok().json();
+    let starter = std::fs::read_to_string(learner.home.join(started["file"].as_str().unwrap())).unwrap();
+
+    let all: Value = toml::from_str(include_str!("solutions.toml")).unwrap();
+    for (name, program) in all[lab].as_object().unwrap() {
+        let mut source = starter.clone();
+        for edit in program["edits"].as_array().into_iter().flatten() {
+            let [old, new] = [0, 1].map(|at| edit[at].as_str().unwrap());
+            assert_eq!(source.matches(old).count(), 1, "{name}: {old}");
+            source = source.replace(old, new);
+        }
+
+        let file = format!("{name}.py");
+        std::fs::write(learner.home.join(&file), source).unwrap();
+        for _ in 0..times(name) {
+            grade(&learner, lab, &["python3", &file], program["fails"].as_str());
+        }
+    }
+
+    for _ in 0..times("does-nothing") {
+        grade(&learner, lab, &["true"], Some(""));
+    }
+}
+
+macro_rules! assignments {
+    ($($name:ident $lab:literal),*) => {$(
+        mod $name {
+            #[test]
+            fn the_starter_fails_and_the_solution_passes() {
+                super::grade_programs("once", $lab, |name| ["starter", "solution"].contains(&name).into());
+            }
+
+            #[test]
+            #[ignore = "nightly"]
+            fn wrong_programs_fail_and_the_solution_passes_ten_times() {
+                super::grade_programs("all", $lab, |name| if name == "solution" { 10 } else { 1 });
+            }
+        }
+    )*};
+}
+
+assignments!(checkout "31", transfer "32", last_item "33", outbox "34", receipt "35", invoice "36");
+
+#[test]
+fn a_student_keeps_the_file_sees_the_case_and_exports_each_attempt() {
+    if !has_drivers() {
+        return;
+    }
+    let learner = Learner::new("student");
+    learner.plait(&["lab", "grade", "31"]).refused(2);
+    learner.plait(&["lab", "grade", "1"]).refused(2);
+
+    learner.plait(&["lab", "31"]).ok();
+    let failed = learner.plait(&["lab", "grade", "31"]);
+    assert!(failed.out.contains("FAULT <- is done") && failed.out.contains("connection 2"), "{failed}");
+
+    let file = learner.home.join("checkout.py");
+    std::fs::write(&file, "pass").unwrap();
+    learner.plait(&["lab", "31"]).ok();
+    assert_eq!(std::fs::read_to_string(file).unwrap(), "pass");
+    grade(&learner, "31", &[], Some("not stored"));
+
+    let exported = learner.plait(&["lab", "export", "--json"]).ok().json();
+    assert_eq!(exported["labs"][0]["attempts"].as_array().unwrap().len(), 2, "{exported}");
+}
