@@ -1,4 +1,4 @@
-// Prints links of the playground as a release makes them, each with what it showed. See docs/guides/upgrading.md.
+// Prints links of the playground as a release makes them, each with what it showed. See docs/internals/releases.md.
 //
 //   PLAIT=OLD/plait node tests/console/make-links.js > tests/fixtures/releases/COMMIT-links.json
 import { execFileSync } from "node:child_process";

@@ -17,6 +17,7 @@ async function readPage() {
     words: texts("#tour-meaning, #tour-text").join(" "),
     requests: each((name) => texts(`#requests .${name} .request`)),
     newest: each((name) => visible(`#entries tr:last-child .${name} .entry > *`).map((one) => one.textContent)),
+    banner: texts("#sentence")[0], conflict: texts("#conflict p")[0],
     flight: texts("#flight p")[0], marked: texts(".marked"),
     controls: visible("button, a, input, select, textarea, summary, [tabindex='0']").length,
   };
@@ -83,12 +84,14 @@ const CLAIMS = {
     for (const name of NODES) assert.equal(last(nodes[name]), last(before.id.nodes[name]));
   },
   certification(state) {
+    assert.match(state.conflict, new RegExp(`before entry ${last(state.nodes.n1) - 1} changed it`));
     assertEqualLogs(state);
     assert.deepEqual(state.nodes.n1.contents.slice(-2), ["stock 1 → 0, Ada", "stock 1 → 0, Ben"]);
     for (const name of NODES) assert.deepEqual(state.newest[name], ["stock 1 → 0, Ben", "✕ refused"]);
     assert.deepEqual(Object.values(state.requests), [["Ada pays ✓ done"], ["Ben pays ✕ error 1213"], ["The lamp's buyer ✓ Ada"]]);
   },
   timer(state, before) {
+    assert.doesNotMatch(state.banner, /lease/);
     const { n1, n2, n3 } = state.nodes;
     assert.deepEqual([n1.word, state.whole.cluster.level, leaders(state)], ["killed", "down", []]);
     for (const node of [n2, n3]) assert.ok(node.timer[0] < before.certification.nodes[node.name].timer[0] - 100, `the timer of ${node.name} is not cut short`);
@@ -128,7 +131,7 @@ const CLAIMS = {
   lease(state) {
     const [winner] = leaders(state);
     const alone = Object.values(state.nodes).find((node) => node.cut_off);
-    says(state, `The network cuts ${alone.name} off`);
+    says(state, `A partition isolates ${alone.name}`);
     assert.deepEqual([alone.process, alone.lease, state.nodes.n1.lease[1]], ["running", null, 300]);
     assert.ok(last(alone) < last(state.nodes[winner]));
     assert.match(state.requests[winner][0], /✓ id \d+$/);
@@ -181,7 +184,7 @@ export async function walkTour(page, atEach = async () => {}) {
 
     assert.ok(state.title.startsWith(`${at + 1} of ${Object.keys(CLAIMS).length}:`), state.title);
     assert.equal(state.word.toLowerCase(), word);
-    assert.match(state.real, /^The real service: [^.]+\.$/);
+    assert.match(state.real, /^The real service: ([^.]|\.\d)+\.$/);
     assert.ok(state.marked.length > 0, `step ${at + 1} marks nothing`);
     for (const earlier of Object.values(before)) assert.doesNotMatch(earlier.words, new RegExp(`\\b${word}`, "i"), `"${word}" is used before its step`);
     await check(state, before, then);

@@ -1,4 +1,4 @@
-//! Draws a run as one HTML file, from data in the form `plait.report/1` (docs/reference/report.md).
+//! Draws a run as one HTML file, from data in the form `plait.report/1` (docs/reference/histories.md#the-report).
 //!
 //! [`of_directory`] collects that data from the files of a trial. `plait-chaos` collects it from a simulated run.
 

@@ -55,11 +55,13 @@ pub(crate) fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
 pub(crate) fn tell(it: &Incident, earlier: &[Incident]) -> Story {
     let beside: Vec<&Incident> = earlier.iter().filter(|other| other.stands_at(it.from_us)).collect();
     let mut happened = vec![match it.to_us {
-        Some(to) => format!("{}, for {}.", it.say, span(to - it.from_us)),
-        None => format!("{}. This has not ended.", it.say),
+        Some(to) => format!("{}. The fault lasted {}.", it.say, span(to - it.from_us)),
+        None => format!("{}. The fault is still active.", it.say),
     }];
     let others: Vec<&str> = beside.iter().map(|other| other.say.as_str()).collect();
-    happened.extend((!others.is_empty()).then(|| format!("At the same time {}.", list(&others))));
+    happened.extend(
+        (!others.is_empty()).then(|| format!("Another fault overlapped with it: {}.", list(&others))),
+    );
     let is_out = |name: &&str| beside.iter().chain([&it]).any(|fault| fault.on == *name);
     let level =
         PAIRS.iter().find(|(pair, _)| pair.contains(&it.nodes[0].as_str()) && pair.iter().all(is_out));

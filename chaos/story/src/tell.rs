@@ -182,14 +182,14 @@ impl Scene<'_> {
 
     fn happened(&self, title: &str) -> Vec<String> {
         let mut all = vec![match self.it.to_us {
-            Some(to) => format!("{title}, for {}.", span(to - self.it.from_us)),
-            None => format!("{title}. This has not ended."),
+            Some(to) => format!("{title}. The fault lasted {}.", span(to - self.it.from_us)),
+            None => format!("{title}. The fault is still active."),
         }];
         all.extend(self.leader.map(|leader| format!("{leader} was the leader.")));
         if !self.beside.is_empty() {
             let others: Vec<&str> = self.beside.iter().map(|other| other.say.as_str()).collect();
             all.push(format!(
-                "At the same time {}, so an effect may have more than one cause.",
+                "Another fault overlapped with it: {}, so an effect may have more than one cause.",
                 list(&others)
             ));
         }

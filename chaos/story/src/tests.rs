@@ -31,7 +31,10 @@ const CUT: &str = "
 #[test]
 fn a_cut_of_the_leader_is_a_few_sentences() {
     let [story] = &stories(&events(CUT))[..] else { panic!("one fault, one story") };
-    assert_eq!(story.happened, ["n1 was cut off from n2 and n3, for 4.00 s.", "n1 was the leader."]);
+    assert_eq!(
+        story.happened,
+        ["n1 was cut off from n2 and n3. The fault lasted 4.00 s.", "n1 was the leader."]
+    );
     assert_eq!(
         story.concluded,
         [
@@ -122,7 +125,7 @@ fn effects_belong_to_the_newest_fault_and_the_other_one_is_named() {
         2300 n2 lease_lost room=store why=it ran out",
     ));
     assert_eq!(all[0].concluded, ["n1 stayed the leader; there was no election."]);
-    assert!(all[1].happened[2].starts_with("At the same time n3 was killed"));
+    assert!(all[1].happened[2].starts_with("Another fault overlapped with it: n3 was killed"));
     assert!(all[1].concluded[1].contains("no majority") && all[1].to_us.is_none());
 }
 

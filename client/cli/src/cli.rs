@@ -40,7 +40,7 @@ use usage::explain;
 #[command(
     after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait explain`, `plait start n2`.\n\
     Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \
-    7 refused as unsafe, 70 a defect of Plait.\n\
+    7 refused as unsafe, 70 a defect of Plait, 130 interrupted.\n\
     A page such as docs/README.md is in Plait's checkout, or below share/doc/plait where Plait is installed."
 )]
 pub struct Cli {
@@ -92,8 +92,10 @@ pub enum Verb {
         wipe: bool,
     },
     /// List the clusters
+    #[command(alias = "list")]
     Ls,
     /// Show whether the cluster serves, and the state of each node
+    #[command(alias = "health")]
     Status {
         /// Repeat until Ctrl-C
         #[arg(long, short)]
@@ -119,9 +121,10 @@ pub enum Verb {
     /// Learn by doing, on a cluster of its own: plait lab ls, plait lab 1
     Lab(verb::lab::LabArgs),
     /// Run SQL: plait sql "SELECT 1", plait sql n2 dump.sql, or a prompt
-    #[command(override_usage = "plait sql [OPTIONS] [NODE] [STATEMENTS | FILE]")]
+    #[command(aliases = ["mysql", "mariadb"], override_usage = "plait sql [OPTIONS] [NODE] [STATEMENTS | FILE]")]
     Sql(SqlArgs),
     /// Run a command of the cache: plait cache GET a, or on one node's copy: plait cache n2 GET a
+    #[command(alias = "redis-cli")]
     Cache {
         /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional; or --reset-login
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -152,6 +155,7 @@ pub enum Verb {
         node: Slot,
     },
     /// Start a node or a unit
+    #[command(alias = "restart")]
     Start {
         /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
         node: Slot,
@@ -179,15 +183,15 @@ pub enum Verb {
         /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
         node: Slot,
     },
-    /// Cut links: 'n1|n2,n3' or leader-followers both ways, 'n1>n3' one way
-    #[command(alias = "partition")]
+    /// Partition the network: n1 or leader isolates a node, 'n1>n3' cuts one way
+    #[command(aliases = ["partition", "isolate"])]
     Cut {
-        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
+        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
     },
     /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
     Slow {
-        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
+        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
         /// Delay of each frame, as in 80ms
         #[arg(long, value_parser = faults::span, default_value = fault::DELAY)]
@@ -199,7 +203,7 @@ pub enum Verb {
     /// Lose a share of the frames on a link: 'n1>n3' --loss 5%
     #[command(alias = "lossy")]
     Drop {
-        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
+        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
         /// Share of the frames that is lost, as in 5%
         #[arg(long, value_parser = faults::per_mille, default_value = fault::LOSS)]
@@ -207,7 +211,7 @@ pub enum Verb {
     },
     /// Limit the rate of a link: n1-n2 --rate 1mbit
     Throttle {
-        /// n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' or leader-followers for groups
+        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
         links: String,
         /// Highest rate, as in 1mbit
         #[arg(long, value_parser = faults::rate, default_value = fault::RATE)]
@@ -241,7 +245,7 @@ pub enum Verb {
     Wipe {
         /// One node or several: n2, or n2,n3
         nodes: faults::Nodes,
-        /// Confirm that this may lose confirmed writes
+        /// Confirm that this may lose acknowledged writes
         #[arg(long)]
         i_accept_data_loss: bool,
     },
@@ -297,7 +301,8 @@ pub enum Verb {
         /// One node only
         node: Option<Slot>,
     },
-    /// Restart one node after the other, with a new size or new settings, while the cluster serves
+    /// Do a rolling restart, with a new size or new settings, while the cluster serves
+    #[command(alias = "rolling-restart")]
     Rotate(verb::rotate::RotateArgs),
     /// Write the configuration, keys and systemd units for a new cluster on three machines
     Hosts(verb::hosts::HostsArgs),
@@ -315,7 +320,7 @@ pub enum Verb {
     /// Print a node's files as text
     #[command(subcommand)]
     Debug(DebugVerb),
-    /// Show what an application notices when its node is killed, stopped, cut off or paused
+    /// Show what an application notices when its node is killed, stopped, isolated or paused
     #[command(name = "drill")]
     DrillWith(verb::drill::DrillArgs),
     /// The same without a command of one's own, for programs that build this value.
@@ -328,7 +333,7 @@ pub enum Verb {
     /// Run a workload that checks itself
     #[command(subcommand)]
     Load(LoadVerb),
-    /// Measure one promise: stale reads, lost updates, or lost writes of the cache
+    /// Measure one guarantee: stale reads, lost updates, or lost writes of the cache
     #[command(subcommand)]
     Probe(verb::probe::ProbeVerb),
     /// List, follow or cancel long jobs
@@ -343,8 +348,9 @@ pub enum Verb {
         args: Vec<String>,
     },
     /// Step through a simulated cluster in your browser
+    #[command(alias = "playground")]
     Play(verb::play::Args),
-    /// Run the simulator (plait-chaos)
+    /// Run the deterministic simulator (plait-chaos)
     #[command(disable_help_flag = true)]
     Chaos {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -401,7 +407,7 @@ impl Verb {
 
 #[derive(Debug, Args)]
 pub struct SqlArgs {
-    /// A node, `leader` or `follower` [default: the front door]
+    /// A node, `leader` or `follower` [default: the proxy]
     pub node: Option<Slot>,
     /// Run these statements and end
     #[arg(short, long, value_name = "SQL")]
@@ -531,7 +537,7 @@ fn complete<T>(verb: impl Future<Output = Res<T>>) -> Res<T> {
     code
 }
 
-/// Runs `plait`. The exit codes are listed in README.
+/// Runs `plait`. The exit codes are listed in its help.
 pub fn main() -> ExitCode {
     exit_on_panic();
     lines::main().unwrap_or_else(|code| code)

@@ -364,7 +364,7 @@ function makeDiagram(run, box, onChange) {
 }
 
 const describe = (op) => [
-  `client ${op.client}${op.node ? ` on ${op.node}` : ""}, ${{ ok: "ok", fail: "refused", info: "outcome unknown" }[op.outcome]}${op.workload ? `, ${op.workload}` : ""} (operation ${op.id})`,
+  `client ${op.client}${op.node ? ` on ${op.node}` : ""}, ${{ ok: "acknowledged", fail: "refused", info: "outcome unknown" }[op.outcome]}${op.workload ? `, ${op.workload}` : ""} (operation ${op.id})`,
   `${seconds(op.from)}${op.to === null ? ", never answered" : `, took ${took(op.to - op.from)}`}`,
   op.asked && `asked  ${short(op.asked)}`, op.got && `got  ${short(op.got)}`, op.error && `error  ${short(op.error)}`,
 ].filter(Boolean).join("\n");

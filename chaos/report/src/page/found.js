@@ -154,7 +154,7 @@ function makeFound(run, box, diagram) {
       const b = el("button", { type: "button", class: "member" },
         el("span", { class: `name ${outcome}` }, m.name),
         el("span", {}, el("code", {}, short(m.value || m.op?.got || m.op?.asked || "")),
-          el("small", {}, [`client ${m.op?.client ?? m.process}`, m.node && `on ${m.node}`, { ok: "ok", fail: "refused", info: "outcome unknown" }[outcome],
+          el("small", {}, [`client ${m.op?.client ?? m.process}`, m.node && `on ${m.node}`, { ok: "acknowledged", fail: "refused", info: "outcome unknown" }[outcome],
             m.op && m.op.place !== null && `entry ${m.op.place} of the log`, m.op ? `at ${seconds(m.op.from)}` : "not among the operations of this report", m.line !== undefined && `line ${m.line} of the history`].filter(Boolean).join(", "))));
       members(b, m);
       return el("li", {}, b);

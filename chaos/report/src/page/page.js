@@ -45,7 +45,7 @@ function makeHead() {
   byId("verdicts").append(...run.verdicts.map((v) => {
     const words = modelWords(v.model);
     const counts = Object.entries(v.counts).filter(([, n]) => typeof n === "number");
-    const names = { ok: "ok", fail: "refused", info: "unknown" };
+    const names = { ok: "acknowledged", fail: "refused", info: "unknown" };
     return el("div", { class: `card v-${v.valid}` },
       el("h2", {}, el("span", { class: "mark", "aria-hidden": "true" }, MARKS[v.valid]), v.workload || "all workloads", el("span", { class: "adverb" }, ADVERBS[v.valid])),
       v.model ? el("p", {}, el("b", {}, v.model), words ? `: ${words}` : "") : null,
@@ -159,7 +159,7 @@ function makeLegend() {
   const bar = (cls) => draw("g", { class: `op ${cls}` }, draw("rect", { x: 1, y: 2, width: 28, height: 10, rx: cls === "info" ? 0 : 2 }),
     cls === "info" ? draw("path", { class: "begin", d: "M1 2v10" }) : null);
   byId("legend").append(
-    key(bar("ok"), "ok"), key(bar("fail"), "refused"), key(bar("info"), "outcome unknown: its end is open"),
+    key(bar("ok"), "acknowledged"), key(bar("fail"), "refused"), key(bar("info"), "outcome unknown: its end is open"),
     key(draw("g", { class: "bands" }, draw("g", { class: "fault" }, draw("rect", { x: 1, y: 1, width: 28, height: 12 }), draw("line", { x1: 1, x2: 1, y1: 1, y2: 13 }))), "fault"),
     key(draw("g", { class: "events" }, draw("line", { x1: 15, x2: 15, y1: 1, y2: 13 })), "event of a node"));
   const events = run.events.map((e) => e.what);
@@ -217,9 +217,9 @@ function makeTried() {
   const items = (pairs) => el("ul", {}, pairs.map(([name, n]) => el("li", {}, `${name || "other"}: ${n.toLocaleString("en")}`)));
   const box = el("div", { class: "tried" }, el("h3", {}, "What was tried"));
   if (!run.operations.length && !run.faults.length) return;
-  const named = { ok: "ok", fail: "refused", info: "outcome unknown" };
+  const named = { ok: "acknowledged", fail: "refused", info: "outcome unknown" };
   if (run.operations.length) {
-    box.append(el("p", {}, `${many(run.operations.length, "operation")}: ${count(run.operations, (o) => named[o.outcome]).map(([name, n]) => `${n.toLocaleString("en")} ${name}`).join(", ")}.`));
+    box.append(el("p", {}, `The history has ${many(run.operations.length, "operation")}, reads included: ${count(run.operations, (o) => named[o.outcome]).map(([name, n]) => `${n.toLocaleString("en")} ${name}`).join(", ")}.`));
     const workloads = count(run.operations, (o) => o.workload);
     if (workloads.length > 1) box.append(items(workloads));
   }
@@ -228,7 +228,7 @@ function makeTried() {
   const worst = [...run.outages].filter((o) => o.longest !== null).sort((a, b) => b.longest - a.longest)[0];
   if (worst) {
     const fault = run.faults.find((f) => f.id === worst.fault);
-    box.append(el("p", {}, `The longest time without an operation that ended ok: ${took(worst.longest)} (${worst.what || fault?.say || `fault ${word(worst.fault)}`}).`));
+    box.append(el("p", {}, `The longest time without an acknowledged operation: ${took(worst.longest)} (${worst.what || fault?.say || `fault ${word(worst.fault)}`}).`));
   }
   byId("found").append(box);
 }

@@ -60,7 +60,7 @@ function makeTable({ id, title, rows, columns, note, choices, open = true, text,
   return { details, refill: () => made && fill() };
 }
 
-const OUTCOMES = { ok: "ok", fail: "refused", info: "unknown" };
+const OUTCOMES = { ok: "acknowledged", fail: "refused", info: "unknown" };
 
 function makeTables(run, box, diagram, found, pick) {
   const code = (text) => (text ? el("code", {}, short(text)) : "");
@@ -102,7 +102,7 @@ function makeTables(run, box, diagram, found, pick) {
   const fault = (o) => run.faults.find((f) => f.id === o.fault);
   const outages = makeTable({
     id: "outages", title: "Outages", rows: run.outages,
-    note: "For each fault, the longest time without an operation that ended ok: anywhere, and on each node.",
+    note: "For each fault, the longest time without an acknowledged operation: anywhere, and on each node.",
     text: (o) => `${o.what} ${fault(o)?.say ?? ""}`,
     columns: [
       ["Fault", "n", (o) => word(o.fault)],

@@ -4,7 +4,7 @@ use super::Cli;
 use clap::{Command, CommandFactory};
 
 /// The title of the group whose commands make or undo faults.
-pub(super) const FAULTS: &str = "Break and mend";
+pub(super) const FAULTS: &str = "Inject faults";
 
 /// Each command that is not hidden stands in exactly one group.
 pub(super) const GROUPS: [(&str, &[&str]); 7] = [

@@ -5,7 +5,7 @@ use super::{Cli, Verb, complete, finish, help, journal, parse_words, refuse, run
 use crate::say;
 use crate::verb::lab;
 use clap::Command;
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::status;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
@@ -41,12 +41,15 @@ pub(super) fn main() -> Result<ExitCode, ExitCode> {
     }
     let (mut results, mut code) = (Vec::new(), ExitCode::SUCCESS);
     for line in lines {
-        // A node that did not start is not waited for.
-        if code != ExitCode::SUCCESS && matches!(line.cli.verb, Verb::Wait { .. }) {
+        // A node that did not start is not waited for, and a restart takes no other one down.
+        let stops_for_restart = verb == "start" && matches!(line.cli.verb, Verb::Stop { .. });
+        if code != ExitCode::SUCCESS && (stops_for_restart || matches!(line.cli.verb, Verb::Wait { .. })) {
             break;
         }
         match run(line, say.as_part()) {
             Ok(_) => results.push(say::last_result()),
+            // It was down already.
+            Err(fail) if stops_for_restart && fail.code == Code::WrongState => {}
             Err(fail) => {
                 say.as_part().failed(&fail);
                 results.push(fail.json());
@@ -58,10 +61,12 @@ pub(super) fn main() -> Result<ExitCode, ExitCode> {
     Ok(code)
 }
 
-/// True for `status`, `down`, and the commands that make or undo a fault.
+/// True for `status`, and the commands that change data, or make or undo a fault.
 fn may_be_meant_for_a_lab(verb: &str) -> bool {
     let is_fault = help::GROUPS.iter().any(|(title, verbs)| *title == help::FAULTS && verbs.contains(&verb));
-    is_fault || ["kill", "start", "status", "down"].contains(&verb)
+    let others =
+        "kill start status down sql cache files backup site load probe drill sweep rotate failover bootstrap";
+    is_fault || others.split(' ').any(|other| other == verb)
 }
 
 /// Parses all commands before any of them runs. The flag is true if they depend on `leader`.

@@ -34,6 +34,6 @@ pub enum LoadVerb {
         #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u32).range(1..=10_000))]
         counters: u32,
     },
-    /// Write to the database, the cache and the files as a shop does; no confirmed write may be lost
+    /// Write to the database, the cache and the files as a shop does; no acknowledged write may be lost
     Shop(verb::shop::ShopArgs),
 }

@@ -123,6 +123,18 @@ fn typed_forms_become_strict_commands() {
         ("--name kill freeze lb1 leader/php", "--name kill unit pause lb1; --name kill unit pause n2/php"),
         ("start all", "start --no-wait n1; start --no-wait n2; start n3; wait n1; wait n2"),
         ("start n1 lb1", "start n1; unit start lb1"),
+        ("cut n1", "cut n1|n2,n3"),
+        ("isolate leader", "cut n2|n1,n3"),
+        ("partition n1-n2", "cut n1-n2"),
+        ("restart n1 --refill leader", "stop n1; start n1 --refill; stop n2; start n2 --refill"),
+        ("restart lb1", "unit stop lb1; unit start lb1"),
+        ("health", "status"),
+        ("list", "ls"),
+        ("lab list", "lab list"),
+        ("playground", "play"),
+        ("mysql n1", "sql n1"),
+        ("up --real", "up --real"),
+        ("lab outbox", "lab start outbox"),
         ("wake n2", "resume n2"),
         ("unplug n1,leader", "power-off n1; power-off n2"),
         ("power-off all", "power-off all"),
@@ -149,7 +161,7 @@ fn typed_forms_become_strict_commands() {
         }
     }
     assert_eq!(read("sql n3 leader-1.sql").expect("a file").script, Some("leader-1.sql".into()));
-    for line in ["power-off n1 n7", "power-off n1,site", "sql SELECT 1", "sql n7", "cut leader"] {
+    for line in ["power-off n1 n7", "power-off n1,site", "sql SELECT 1", "sql n7"] {
         assert_eq!(read(line).expect_err(line).code, Code::Usage);
     }
 }

@@ -73,6 +73,7 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
         return Ok(Meant { lines: vec![words], script: None, names_a_role: false });
     };
     let (name, operands) = (command.get_name(), operands(&words, verb_at, &[grammar, command]));
+    let restarts = words[verb_at] == "restart";
     words[verb_at] = name.into();
     let (mut names_a_role, mut script) = (false, None);
     let has_nodes = match name {
@@ -89,18 +90,18 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
     let texts: Vec<String> = operands.iter().map(|at| words[*at].to_string_lossy().into_owned()).collect();
     match (name, &texts[..]) {
         ("compare", [_, ..]) => hoist(&mut words, operands[0], &[grammar, command]),
+        ("start", [_, ..]) if restarts => {
+            let lines = restart(&words, verb_at, &operands, &texts)?;
+            return Ok(Meant { lines, script, names_a_role });
+        }
         ("kill" | "start" | "stop" | "pause" | "resume" | "power-off", [_, ..]) => {
             let lines = for_each_target(&words, verb_at, &operands, &texts)?;
             return Ok(Meant { lines, script, names_a_role });
         }
-        // This is not read as all links of the node, because the shell also leaves it of `n1>n3` without quotes.
         ("cut" | "slow" | "drop" | "throttle", [node]) => {
             if let Ok(slot) = node.parse::<Slot>() {
-                let why = "a link has two ends, and the shell removes | and > unless they are between quotes";
-                return Err(Fail::usage(format!("'{node}' is not a link"), why)
-                    .next(format!("all links of {slot}: {slot}-{}", listed(slot.others())))
-                    .next("all links of the leader: leader-followers")
-                    .next("one way only: 'n1>n3'"));
+                refuse_unquoted_link(slot)?;
+                words[operands[0]] = format!("{slot}|{}", listed(slot.others())).into();
             }
         }
         ("wipe", [_, _, ..]) => words = with_operand(&words, &operands, &texts.join(",")),
@@ -121,6 +122,35 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
         _ => {}
     }
     Ok(Meant { lines: vec![words], script, names_a_role })
+}
+
+/// The shell reads `n1>n3` without quotes as `n1`, with the output in a file `n3`.
+fn refuse_unquoted_link(from: Slot) -> Res<()> {
+    let output = std::fs::read_link("/proc/self/fd/1").unwrap_or_default();
+    let to = output.file_name().unwrap_or_default().to_string_lossy();
+    let is_node = |name: &str| ["n1", "n2", "n3", "leader", "follower", "followers"].contains(&name);
+    if !to.split(',').all(is_node) {
+        return Ok(());
+    }
+
+    let why = format!("the shell has read > as a redirection, and has made a file {to}");
+    Err(Fail::usage(format!("the link from {from} has no other end"), why)
+        .next(format!("use quotes: '{from}>{to}'")))
+}
+
+/// The lines that stop and start each target in turn.
+fn restart(words: &[OsString], verb_at: usize, operands: &[usize], texts: &[String]) -> Res<Vec<Words>> {
+    let mut stopping = words.to_vec();
+    stopping[verb_at] = "stop".into();
+
+    let mut lines = Vec::new();
+    for mut stop in for_each_target(&stopping, verb_at, operands, texts)? {
+        let mut start = stop.clone();
+        start[verb_at + usize::from(stop[verb_at] == "unit")] = "start".into();
+        stop.retain(|word| word != "--no-wait" && word != "--refill");
+        lines.extend([stop, start]);
+    }
+    Ok(lines)
 }
 
 fn listed(nodes: impl Iterator<Item = Slot>) -> String {
@@ -205,6 +235,7 @@ fn is_lab(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_digit())
         || word.contains('/')
         || plait_labs::find(word, None).is_ok()
+        || plait_labs::assignment::named(word, None).is_ok()
 }
 
 /// Reads the operands of `sql` that follow its node: statements become the value of `-e`, and a file is returned.

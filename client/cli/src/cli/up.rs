@@ -33,8 +33,8 @@ struct Typed {
 
 #[derive(Debug, Args)]
 pub(crate) struct RealArgs {
-    /// Services of a new cluster that real programs provide: sql (MariaDB Galera), cache (Redis), files (GlusterFS; needs root)
-    #[arg(long, value_name = "SERVICES")]
+    /// Services of a new cluster that real programs provide: sql (MariaDB Galera), cache (Redis), files (GlusterFS; needs root); alone: sql,cache
+    #[arg(long, value_name = "SERVICES", num_args = 0..=1, default_missing_value = "sql,cache")]
     real: Option<String>,
     /// Your own settings for MariaDB; the cluster keeps a copy
     #[arg(long, value_name = "FILE")]

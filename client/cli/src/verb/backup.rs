@@ -39,6 +39,7 @@ enum BackupVerb {
         prune: bool,
     },
     /// List the backups
+    #[command(alias = "list")]
     Ls,
     /// Restore a backup into a scratch cluster, and compare the two
     Verify {

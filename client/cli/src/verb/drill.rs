@@ -12,7 +12,7 @@ pub use drill::Deed;
 pub struct DrillArgs {
     /// Only these failures [default: all four]
     what: Vec<Deed>,
-    /// A shell command that places one order, named $PLAIT_ORDER, with the variables of `plait env`; exit code 0 means confirmed
+    /// A shell command that places one order, named $PLAIT_ORDER, with the variables of `plait env`; exit code 0 means acknowledged
     #[arg(long)]
     command: Option<String>,
     /// A query with one row for each order, which has the order's name in it
@@ -31,7 +31,7 @@ pub(crate) async fn run_with(ctx: &Ctx, DrillArgs { what, command, orders }: Dri
         let (was, wait) = (format!("{} ({})", one.deed.words(), one.node), format!("{:.2} s", one.wait_s));
         vec![was, wait, one.connections_lost.to_string(), one.without_answer.to_string()]
     });
-    let head = ["the node was", "orders waited", "connections lost", "orders without an answer"];
+    let head = ["the node was", "orders waited", "connections lost", "unknown outcomes"];
     let mut shown = Own::table(&head, rows);
     shown.figures.push(trial::by_chance(ctx));
     Ok(trial::show(&ctx.say, "drill", &ended, shown))

@@ -32,6 +32,7 @@ pub struct EnvironmentArgs {
 #[derive(Debug, clap::Subcommand)]
 enum EnvironmentVerb {
     /// List the environments, and the rules of the four tiers
+    #[command(alias = "list")]
     Ls,
     /// Start environments; the first start deploys the branch
     Up {

@@ -20,6 +20,7 @@ use std::path::PathBuf;
 #[derive(Debug, Subcommand)]
 pub enum FilesVerb {
     /// List a directory
+    #[command(alias = "list")]
     Ls {
         #[arg(default_value = "/")]
         path: String,

@@ -10,6 +10,7 @@ use serde_json::json;
 #[derive(Debug, Subcommand)]
 pub enum JobsVerb {
     /// List the newest jobs
+    #[command(alias = "list")]
     Ls,
     /// Show the steps of a job until it has ended
     Wait {

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 pub enum OwnTestsVerb {
     /// Fail each request of your application in turn, and find its lost and doubled orders
     Sweep(Box<SweepArgs>),
-    /// Fail one request at the front door: plait aim answer-lost COMMIT
+    /// Inject a fault into one request at the proxy: plait aim answer-lost COMMIT
     Aim(AimArgs),
     /// Run a command on a private cluster, and leave nothing behind: plait run -- pytest
     Run(RunArgs),

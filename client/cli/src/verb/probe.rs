@@ -56,10 +56,7 @@ pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<()> {
             let rows = both
                 .iter()
                 .map(|it| [it.database, it.confirmed, it.unknown, it.shown, it.lost].map(count).to_vec());
-            (
-                ended,
-                Own::table(&["database", "confirmed", "without answer", "the counter shows", "lost"], rows),
-            )
+            (ended, Own::table(&["database", "acknowledged", "unknown", "the counter shows", "lost"], rows))
         }
     };
     trial::show(&ctx.say, "probe", &ended, own);

@@ -48,7 +48,7 @@ pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
             pause,
         ]
     });
-    let head = ["service", "confirmed", "refused", "without answer", "not sent", "lost", "longest pause"];
+    let head = ["service", "acknowledged", "refused", "unknown", "not sent", "lost", "longest pause"];
     let mut own = Own::table(&head, rows);
 
     if visits.pages > 0 {

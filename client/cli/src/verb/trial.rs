@@ -67,12 +67,12 @@ pub fn text(say: &Say, ended: &Ended, own: Own) -> String {
     text += &verdict(say, &ended.verdict);
     let mut row = |name: &str, value: String| text += &format!("\n  {name:<15}{value}");
     let rate = tally.yes as f64 / ended.span.as_secs_f64().max(1e-9);
-    row("confirmed", format!("{} ({rate:.0} a second)", count(tally.yes)));
+    row("acknowledged", format!("{} ({rate:.0} a second)", count(tally.yes)));
     row("refused", count(tally.no) + if tally.no == 0 { "" } else { ", and nothing was changed:" });
     let mut reasons: Vec<(&String, &u64)> = tally.refusals.iter().collect();
     reasons.sort_by_key(|(_, n)| std::cmp::Reverse(**n));
     reasons.iter().for_each(|(reason, n)| row("", format!("{} {reason}", count(**n))));
-    row("without answer", unanswered(tally.unknown, ended.document["unknown_done"].as_u64()));
+    row("unknown", unanswered(tally.unknown, ended.document["unknown_done"].as_u64()));
     if tally.unsent > 0 {
         row(
             "not sent",

@@ -17,14 +17,17 @@ function pick(write) {
   if (shownLog) paintLog(shownLog);
 }
 
-/** @param {Write} write @param {string} more @returns {HTMLElement} */
-function block(write, more = "") {
-  const classes = `write ${write.service} ${write.origin}${write.refusal ? " refused" : ""}${write.seqno === picked ? " picked" : ""}${more}`;
+/** @param {Write} write @returns {HTMLElement} */
+function block(write) {
+  const classes = `write ${write.service} ${write.origin}${write.refusal ? " refused" : ""}${write.seqno === picked ? " picked" : ""}`;
   const made = el("i", { class: classes, title: describeWrite(write) }, write.refusal ? "✕" : write.origin.slice(1));
   // Under load the block is gone before a click would end.
   made.addEventListener("pointerdown", () => pick(write));
   return made;
 }
+
+/** A node that has died may have a write on its disk, although it could not report that. @returns {HTMLElement} */
+const unseen = () => el("i", { class: "gap", title: "This node has not reported the write. Its disk may have it." }, "?");
 
 /** @param {Log} log @returns {void} */
 function paintLog(log) {
@@ -33,11 +36,12 @@ function paintLog(log) {
   fill(byId("ribbons"), ...NODES.map((name, at) => {
     const old = log.behind[at];
     const last = (old.at(-1) ?? log.writes.findLast((write) => write.stages[at]))?.seqno;
+    // Old writes must not stand in the columns of the others' newest ones, as if the logs had diverged.
     const blocks = old.length
-      ? [...old.map((write) => block(write, " old")), ...gaps(BLOCKS - old.length)]
-      : [...gaps(BLOCKS - log.writes.length), ...log.writes.map((write) => (write.stages[at] ? block(write) : gaps(1)[0]))];
+      ? [el("span", { class: "break" }, `⋯ last seen ${count(newest - (last ?? 0))} writes before the newest one`)]
+      : [...gaps(BLOCKS - log.writes.length), ...log.writes.map((write) => (write.stages[at] ? block(write) : unseen()))];
     const isBehind = last !== undefined && last < newest;
-    const place = last === undefined ? "no write seen" : isBehind ? `${count(newest - last)} behind` : `at write ${count(last)}`;
+    const place = last === undefined ? "no write seen" : `${isBehind ? "last seen " : ""}at write ${count(last)}`;
     return el("div", { class: `ribbon ${name}` }, el("b", {}, name), el("div", { class: "blocks", "aria-hidden": "true" }, ...blocks),
       el("small", { class: isBehind ? "bad" : null }, place));
   }));

@@ -39,6 +39,12 @@ impl Prober {
             *then != now || self.under_way.is_empty() && at.elapsed() >= PROBE_EVERY
         };
         if self.sent.as_ref().is_none_or(is_due) {
+            let claimed = self.sent.iter().flat_map(|(_, (_, claims))| claims);
+            let has_lost_server = claimed.zip(&now.1).any(|(then, now)| *then && !now);
+            if has_lost_server && let Some(probes) = &mut self.last {
+                probes.forget_confirmations();
+            }
+
             self.sent = Some((Instant::now(), now));
             self.send(ctx.clone(), states.clone()).await;
         }

@@ -77,9 +77,9 @@ fn why_writes_wait(nodes: &[Seen]) -> String {
     let missing: Vec<String> =
         nodes.iter().filter(|it| it.process != "running" || it.is_cut_off).map(Seen::why_out).collect();
     if !missing.is_empty() {
-        let leases = if missing.len() == 1 { "this node's lease has" } else { "their leases have" };
+        let who = if missing.len() == 1 { "it" } else { "they" };
         return format!(
-            "{}, and no write is confirmed until a leader is sure that {leases} ended",
+            "{}, and writes wait until a leader is sure that {who} can serve no old data",
             missing.join(", ")
         );
     }
@@ -122,9 +122,7 @@ fn of_states(nodes: &[Seen], has_faults: bool) -> (Level, String) {
             if serving.is_empty() { Level::Down } else { Level::Impaired },
             format!("{}. {OUT_OF_SIGHT}", why(&out)),
         ),
-        _ if missing.len() < 2 => {
-            (Level::Down, format!("{WAITS}: no two nodes have agreed on a leader yet."))
-        }
+        _ if missing.len() < 2 => (Level::Down, format!("{WAITS}: no leader is ready to take writes yet.")),
         _ => (
             Level::Down,
             format!("Your application can't read or write: {}, so there is no majority.", why(&missing)),

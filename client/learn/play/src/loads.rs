@@ -85,7 +85,7 @@ impl Job {
     pub fn json(&self) -> Option<Value> {
         let [yes, no, unknown] = [self.tally.yes, self.tally.no, self.tally.unknown].map(count);
         let steps =
-            json!([{ "text": format!("{yes} writes confirmed, {no} refused, {unknown} without an answer") }]);
+            json!([{ "text": format!("{yes} writes acknowledged, {no} refused, {unknown} unknown") }]);
         let state = if self.result.is_some() { "ended" } else { "running" };
         self.is_shop.then(|| json!({ "state": state, "steps": steps, "result": self.result }))
     }
@@ -209,9 +209,11 @@ fn verdict(mut result: Value, yes: u64, violation: Option<String>) -> Value {
     let (word, exit, sentence) = match violation {
         Some(why) => ("invalid", Code::Invalid as u8, why),
         None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was confirmed".to_owned()),
-        None => {
-            ("valid", 0, format!("all {} confirmed writes are there, and no refused write is", count(yes)))
-        }
+        None => (
+            "valid",
+            0,
+            format!("all {} acknowledged writes are stored, and no refused write was stored", count(yes)),
+        ),
     };
     (result["verdict"], result["exit"], result["done"]) =
         (word.into(), exit.into(), format!("{word}: {sentence}").into());

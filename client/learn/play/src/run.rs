@@ -204,7 +204,7 @@ pub fn bug_of(plan: &Plan) -> Res<Option<Bug>> {
     if !bug.built() {
         return Err(Fail::unfit(
             format!("this build lacks the bug {name}"),
-            "it shares its code with the real nodes",
+            "a program that also runs real nodes is built without such planted bugs",
         )
         .next("use the static site, which `just playground` builds"));
     }

@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// Runs simulated clusters with faults, judges histories, and breaks real clusters.
+/// Runs deterministic simulations with fault injection, checks histories, and breaks real clusters.
 #[derive(Parser)]
 #[command(name = "plait-chaos", version, max_term_width = 100)]
 struct Cli {
@@ -74,7 +74,7 @@ struct Shrink {
 
 #[derive(Subcommand)]
 enum Verb {
-    /// Run one seed, or one plan, and judge it.
+    /// Run one seed, or one plan, and check it.
     Run {
         #[arg(long, required_unless_present = "plan", conflicts_with = "plan")]
         seed: Option<u64>,
@@ -141,7 +141,7 @@ enum Verb {
         #[arg(long, hide = true)]
         child: Option<twin::Child>,
     },
-    /// Plant each known bug, and count the seeds until a check finds it.
+    /// Mutation testing: plant each known bug, and count the seeds until a check finds it.
     Zoo {
         /// Only these bugs, as in `A,B`.
         #[arg(long)]
@@ -178,7 +178,7 @@ enum Verb {
         #[arg(long)]
         out: Option<PathBuf>,
     },
-    /// Judge a history from any program. Exit code 0 valid, 1 invalid, 2 not a history, 3 unknown.
+    /// Check a history from any program. Exit code 0 valid, 1 invalid, 2 not a history, 3 unknown.
     Check(crate::check::Check),
     /// List profiles, workloads, faults and bugs.
     List,
@@ -534,7 +534,7 @@ fn zoo_verb(bug: Option<String>, seeds: u64, ranges: u64, jobs: usize, profile: 
 pub fn line(report: &Report) -> String {
     let c = &report.counts;
     let mut line = format!(
-        "seed {}: {} ({} yes, {} no, {} unknown, {} reads; {} faults in effect, {} terms)",
+        "seed {}: {} ({} acknowledged, {} refused, {} unknown, {} reads; {} faults in effect, {} terms)",
         report.seed,
         report.verdict.word(),
         c.yes,

@@ -193,7 +193,13 @@ pub fn verb(plan: Plan, budget: Budget, out: Option<&Path>, as_json: bool) -> Re
         told.iter().for_each(|line| println!("  {line}"));
         println!("BROKEN  {}", shrunk.violation);
         match out {
-            Some(out) => println!("replay: plait chaos replay {}", out.display()),
+            Some(out) => {
+                println!("replay: plait chaos replay {0}\ndraw it: plait chaos report {0}", out.display())
+            }
+            None if std::io::stdout().is_terminal() => {
+                println!("to save the small plan, add: --out small.json")
+            }
+            // A script may cut the plan out of this output.
             None => println!("{text}"),
         }
     }

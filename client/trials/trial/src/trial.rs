@@ -165,9 +165,13 @@ impl Trial {
             }
             let Tally { yes, no, unknown, last_yes, .. } = self.ledger.tally(ALL);
             let quiet = self.ledger.now().saturating_sub(last_yes).as_secs_f64();
-            let quiet = if quiet < 0.5 { String::new() } else { format!(", none for {quiet:.1} s") };
+            let quiet = if quiet < 0.5 {
+                String::new()
+            } else {
+                format!("; the last acknowledgement was {quiet:.1} s ago")
+            };
             let now = format!(
-                "{} confirmed{quiet}, {} refused, {} without an answer",
+                "{} acknowledged, {} refused, {} unknown{quiet}",
                 count(yes),
                 count(no),
                 count(unknown)
@@ -188,7 +192,7 @@ impl Trial {
         let done = || self.ledger.now().as_secs_f64() / span.as_secs_f64().max(1e-3);
         let (value, ()) = self.showing(&step, done, async { tokio::join!(work, clock) }).await;
         self.ledger.close();
-        step.done(&format!("{} confirmed", count(self.ledger.tally(ALL).yes)));
+        step.done(&format!("{} acknowledged", count(self.ledger.tally(ALL).yes)));
         value
     }
 

@@ -26,7 +26,7 @@ pub struct DrillArgs {
     /// A file with one such address on each line
     #[arg(long, value_name = "FILE")]
     urls: Option<PathBuf>,
-    /// A shell command that places one order, named $PLAIT_ORDER, at $SITE_URL; exit code 0 means confirmed
+    /// A shell command that places one order, named $PLAIT_ORDER, at $SITE_URL; exit code 0 means acknowledged
     #[arg(long)]
     command: Option<String>,
     /// A query with one row for each order, which has the order's name in it

@@ -17,7 +17,7 @@ export function listChallenges({ challenges }) {
   const start = (/** @type {Challenge} */ { bug }) => leaveFor(`#challenge=${bug}`);
   const isOffered = (/** @type {Challenge} */ one) => one.is_built || hasModule;
   const all = el("ul", { class: "lab-list" }, ...challenges.map((one) => el("li", {}, el("span", { class: "fill" }, one.title),
-    button("Start", () => start(one), { "aria-label": `Start ${one.title}`, "aria-disabled": String(!isOffered(one)) }))));
+    button("Start", () => start(one), { "aria-label": `Start ${one.title}`, disabled: isOffered(one) ? null : "" }))));
   const lacks = !challenges.every(isOffered) && el("p", { class: "soft" }, "Most challenges need a planted bug, and those are left out of a program that also runs real clusters. The static site has them all. Build it with ", el("code", {}, "just playground"), ".");
   if (!here) return void fill(byId("challenges"), el("p", {}, "Each challenge breaks one line of the code. Nothing shows until you bring about the right faults. Then the simulator's checker stops the time."), lacks, all);
   const solve = async () => {
@@ -43,19 +43,21 @@ export function showFinding({ violations: [first], found }, isOver) {
   // Natively a node's panic ends only that node.
   if (first?.invariant === "panic") hears.trouble(first.what, { run: now.run, at: now.at });
   box.classList.toggle("won", Boolean(found) || !first);
-  fill(box, el("h2", {}, found ? "You have found the bug" : first ? "A promise is broken" : "This run has ended, and no check has failed"),
+  fill(box, el("h2", {}, found ? "You have found the bug" : first ? "An invariant is violated" : "This run has ended, and no check has failed"),
     first ? el("p", {}, "The check ", el("code", {}, first.invariant), ` has failed: ${first.what}.`) : el("p", {}, "A run lasts as long as its plan, and at most an hour."),
     found && el("p", {}, el("b", {}, "The rule: "), found.rule), found && quoteElement(found.quote),
     el("p", {}, button(first ? "Go back, and see how it came about" : "Go back", back))).focus();
 }
 
 /** @param {Log} log @param {Quote} line @returns {void} */
-export function showConflict({ refused: [write] }, line) {
+export function showConflict({ refused: [write], writes }, line) {
   const [box, found] = [byId("conflict"), write?.refusal?.match(/^(.*) was written at seqno (\d+), after this transaction read at (\d+)/s)];
   if (box.dataset.shown === String(write?.seqno)) return;
   [box.dataset.shown, box.hidden] = [String(write?.seqno), !found];
   if (!found) return;
-  const [, row, winner, readAt] = found;
+  const [, row, seqno] = found;
+  const entry = writes.find((other) => other.seqno === Number(seqno))?.entry;
+  const winner = entry === undefined ? "an earlier entry" : `entry ${entry}`;
   fill(box, el("div", { class: "head" }, el("h2", {}, `A conflict: entry ${write.entry} is refused`), button("Close", () => (box.hidden = true), { class: "quiet" })),
-    el("p", {}, `Its transaction on ${write.origin} read ${row} when the database had ${readAt} writes. Since then, write ${winner} has changed that row. Each node finds ${winner} > ${readAt} in this line:`), quoteElement(line, 0));
+    el("p", {}, `Its transaction on ${write.origin} read ${row} before ${winner} changed it. Each node finds that out in this line:`), quoteElement(line, 0));
 }

@@ -122,7 +122,7 @@ const ONE_ORDER = [
   {
     title: "The second disk",
     word: "committed",
-    meaning: "An entry is committed when two disks have it. The commit index is the number of the last such entry.",
+    meaning: "A leader's own entry is committed when two disks have it, and so are all before it (Raft paper, 5.4.2).",
     text: () => "A second node has synced the order, and has told n1. So n1 moves its commit index to this entry. From now on, the loss of any one node can't lose the order.",
     real: "In Galera, each node's own settings decide when its disk gets the order.",
     reveals: ["commit-index"],
@@ -152,8 +152,8 @@ const MANY_BUYERS = [
     title: "Ids in steps of three",
     word: "id",
     meaning: "An id is the number that the database gives a new row.",
-    text: () => "Each node takes two more orders. n1 reserves its ids from the series 1, 4, 7, n2 from 2, 5, 8, and n3 from 3, 6, 9. So no two orders get the same id, and the ids have gaps.",
-    real: "Galera does the same, with auto_increment_increment = 3.",
+    text: () => "n1 gives the ids 1, 4, 7, n2 gives 2, 5, 8, and n3 gives 3, 6, 9. Each first reserves them in the log, in growing blocks, so that it repeats none after a crash.",
+    real: "Galera steps by three too, but it reserves nothing.",
     marks: () => ".request",
     run: async () => {
       const requests = [];
@@ -179,8 +179,8 @@ const MANY_BUYERS = [
     title: "The first one wins",
     word: "certification",
     meaning: "Certification refuses a transaction if one of its rows has changed since it was read.",
-    text: () => "Both finish, and Ada's entry comes first in the log. Each node sees that Ben has read the lamp before Ada bought it, and refuses his entry. Ben gets error 1213, and must begin again.",
-    real: "Galera gives the same error here, but it would sell the lamp twice if Ada paid between Ben's read and his update.",
+    text: () => "Both finish, and Ada's entry comes first in the log. Each node sees that Ben read the lamp's row before Ada changed it, and refuses his entry. Ben gets error 1213, and must begin again.",
+    real: "Galera refuses him too, but before MariaDB 11.6 it sells the lamp twice if Ada pays between Ben's read and his update.",
     offers: ["sql", "conflict"],
     invitation: "Below, you can now type SQL as Ada and Ben.",
     marks: () => `${NEWEST}, #requests .n2 .request`,
@@ -199,7 +199,7 @@ const FAILURES = [
     title: "The leader dies",
     word: "timer",
     meaning: "A node's timer counts down while it hears no leader. At zero, the node tries to lead.",
-    text: () => `n1 is killed, and no order can be confirmed. The others have seen its connections close, so they have cut their timers short. After a silent failure they would wait longer. The timer of ${cast.winner} ends first.`,
+    text: () => `n1 is killed, and no order can be acknowledged. The others have seen its connections close, so they have cut their timers short. After a silent failure they would wait longer. The timer of ${cast.winner} ends first.`,
     real: "Galera needs no election, but its other nodes also stop until they agree that n1 is gone.",
     reveals: ["timer"],
     marks: () => "#log-n2 .timer, #log-n3 .timer",
@@ -250,7 +250,7 @@ const FAILURES = [
     text: () => `n1 is started again. It follows ${cast.winner}, has caught up, and serves the same orders as the others.`,
     real: "A Galera node gets the missing changes, or else a whole copy, from a node called its donor.",
     offers: ["cluster"],
-    invitation: "Below, you can now kill, pause and cut off nodes yourself.",
+    invitation: "Below, you can now kill, pause and isolate nodes yourself.",
     marks: () => `#log-n1 .office, ${newestOn("n1")}`,
     run: async () => {
       await carryOut("mend");
@@ -259,10 +259,10 @@ const FAILURES = [
     },
   },
   {
-    title: "A node is cut off",
+    title: "A network partition",
     word: "lease",
     meaning: "A lease is the leader's permission to answer reads, for 300 ms at a time.",
-    text: () => `The network cuts ${cast.voter} off. Its lease has ended, and the two others take a new order without it. ${cast.voter} still runs, but its copy is old. So it refuses, instead of giving a wrong answer.`,
+    text: () => `A partition isolates ${cast.voter}. Its lease has ended, and the two others take a new order without it. ${cast.voter} still runs, but its copy is old. So it refuses, instead of giving a wrong answer.`,
     real: "A Galera node refuses too, but only after some seconds, and until then its answers can be old.",
     reveals: ["lease"],
     marks: () => `#log-${cast.voter} .lease, #requests .${cast.voter} .request`,
@@ -284,7 +284,7 @@ const CACHE_AND_FILES = [
     word: "primary",
     meaning: "The primary is the one node that changes the cache. In Plait, that is the leader.",
     text: () => `The network is healed. Eva puts jam into her cart, which the shop keeps in the cache. ${cast.winner} is the primary, and the change goes through the same log as the orders.`,
-    real: "Redis confirms a change at once, and copies it to the other nodes afterwards.",
+    real: "Redis acknowledges a change at once, and copies it to the other nodes afterwards.",
     marks: () => NEWEST,
     run: async () => {
       await carryOut("mend");
@@ -332,7 +332,7 @@ const CACHE_AND_FILES = [
     word: "fault",
     meaning: "A fault is something that you break on purpose: a process, a link, a disk or a clock.",
     text: () => "One log has kept the orders, the cart and the file equal on three nodes. Its algorithm is called Raft. Now make your own faults, and go back in time with the slider. Or try the Labs and Find the bug.",
-    real: "On Linux, plait up --real runs the real Galera, Redis and GlusterFS for you to break.",
+    real: "On Linux, plait up --real runs the real Galera and Redis for you to break.",
     offers: ["controls", "cluster", "sql", "cache", "files", "others"],
     marks: () => "#entries",
     run: async () => {

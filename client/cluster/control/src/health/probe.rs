@@ -148,6 +148,13 @@ impl Probes {
         Probes { services: [sql, cache, files], nodes }
     }
 
+    /// Drops all confirmations, because a server has failed since.
+    pub fn forget_confirmations(&mut self) {
+        for probe in self.services.iter_mut().filter(|probe| matches!(probe, Probe::Confirmed)) {
+            *probe = Probe::Failed("no answer yet".to_owned());
+        }
+    }
+
     /// Drops the confirmations that newer states contradict, for a watcher whose next probes are under way.
     pub fn outdate(&mut self, states: &States) {
         for (provider, probe) in states.services.all().into_iter().zip(&mut self.services) {

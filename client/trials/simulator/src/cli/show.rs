@@ -107,6 +107,7 @@ fn matters(line: &Line, end_ns: u64) -> bool {
 
 pub fn list(as_json: bool) {
     let bugs = Bug::all();
+    let invariants = Vec::from_iter(plait_world::invariant::NAMES.split(' '));
     if as_json {
         let bugs: Vec<_> =
             bugs.iter().map(|b| json!({ "name": b.name(), "room": b.room(), "built": b.built() })).collect();
@@ -115,6 +116,7 @@ pub fn list(as_json: bool) {
             "profiles": PROFILES,
             "workloads": plait_world::workload::names(),
             "faults": FaultKind::NAMES,
+            "invariants": invariants,
             "points": Point::NAMES,
             "bugs": bugs,
         });
@@ -130,6 +132,7 @@ pub fn list(as_json: bool) {
     }
     println!("faults     {}", faults.join(", "));
     println!("points     {}", Point::NAMES.join(", "));
+    println!("invariants {}", invariants.join(", "));
     println!("bugs");
     for bug in bugs {
         let built = if bug.built() { "" } else { "  (not in this build: --features zoo)" };

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 /// The rows that are counts, each with its field. The field may be in the verdict, or in each of its faults or services.
 const COUNTS: [(&str, &str); 12] = [
-    ("confirmed", "yes"),
+    ("acknowledged", "yes"),
     ("refused", "no"),
-    ("without an answer", "unknown"),
+    ("unknown", "unknown"),
     ("not sent in time", "not_asked"),
     ("failed pages", "failed_pages"),
     ("failed POSTs", "failed_posts"),
@@ -104,7 +104,7 @@ mod tests {
         let wanted = [
             "site|Plait|real",
             "verdict|valid|invalid",
-            "confirmed|1,200|1,200",
+            "acknowledged|1,200|1,200",
             "lost orders|0|4",
             "  at fault 1, kill lb1|500 ms|500 ms",
             "  at fault 2, kill|400 ms|6.3 s",

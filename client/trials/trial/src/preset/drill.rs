@@ -121,7 +121,7 @@ pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(End
         trial.ledger.close();
         let read = load.read(ctx, &door, Some((&trial.ledger, 0)), BACK_MAX).await?;
         let tally = trial.ledger.tally(ALL);
-        let kept = format!("each of the {} confirmed orders is there, and no refused order is", count(tally.yes));
+        let kept = format!("each of the {} acknowledged orders is stored, and no refused order was stored", count(tally.yes));
         let unread = format!("{} orders were confirmed; without --orders, nothing checks that they are stored", count(tally.yes));
         let mut verdict = Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
         let found = if is_checked { verdict.compare(&book, load.label, read) } else { Compared::default() };

@@ -106,7 +106,7 @@ pub async fn load(
         }
         let reads = count(looks.yes);
         let kept = match work {
-            Work::Bank { .. } => format!("no confirmed payment was lost, and the total was right in all {reads} reads"),
+            Work::Bank { .. } => format!("no acknowledged payment was lost, and the total was right in all {reads} reads"),
             Work::Counter { .. } => format!("no confirmed addition was lost, and none of {reads} reads was too old"),
         };
         let mut verdict = judge(&**audit.borrow(), &tally, &held, Verdict { kept, ..Verdict::default() });

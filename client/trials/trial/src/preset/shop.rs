@@ -98,7 +98,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
         let ctx = &ctx.after_cancellation();
         let step = ctx.step("check", "comparing the answers with what the cluster holds");
         let kept = format!(
-            "all {} confirmed writes are there, and no refused write is",
+            "all {} acknowledged writes are stored, and no refused write was stored",
             count(trial.ledger.tally(ALL).yes)
         );
         let (mut verdict, mut services) = (Verdict { kept, ..Verdict::default() }, Vec::<Report>::new());
