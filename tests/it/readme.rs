@@ -189,6 +189,11 @@ fn the_path_of_a_cluster_that_survives() {
 }
 
 #[test]
+fn a_failure_replays_from_its_seed() {
+    follow("readme-9", "README.md", "Replay a failure from its seed");
+}
+
+#[test]
 fn the_path_of_a_sweep() {
     if plait_tests::need::program("mariadb") {
         follow("readme-7", "README.md", "Find a bug in your checkout");
