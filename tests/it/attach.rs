@@ -259,8 +259,8 @@ fn a_fourth_machine_watches_loads_and_backs_up() {
     it.start(3);
     it.all_serve();
     it.attach();
-    it.until(&["explain", "-n", "99"], "n2 ended without warning, for");
-    it.until(&["explain", "-n", "99"], "n3 was stopped in order, for");
+    it.until(&["explain", "-n", "99"], "n2 ended without warning. The fault lasted");
+    it.until(&["explain", "-n", "99"], "n3 was stopped in order. The fault lasted");
     let events = it.desk.plait(&["events", "-n", "99999", "--json"]).ok().json();
     let events = events["events"].as_array().expect("a list");
     assert_eq!(events.iter().map(Value::to_string).collect::<BTreeSet<_>>().len(), events.len());

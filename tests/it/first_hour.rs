@@ -172,7 +172,10 @@ fn what_people_type_works() {
 
     the_prompt_edits_lines(&cluster);
 
-    cluster.plait(&["cut", "leader"]).refused(2);
+    assert!(cluster.plait(&["isolate", "n3"]).ok().out.contains("cut n3|n1,n2"));
+    assert!(cluster.shell("plait heal && plait wait && plait partition follower").ok().out.contains(": cut n"));
+    cluster.shell("plait heal && plait restart n3 && plait wait && plait health").ok();
+
     let leader = cluster.leader();
     assert_eq!(cluster.plait(&["kill", "leader", "--json"]).ok().json()["node"], format!("n{leader}"));
     // The dead node is refused, and the two others are killed all the same.

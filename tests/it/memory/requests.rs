@@ -136,7 +136,8 @@ for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'u
 
     let follower = if cluster.leader() == 3 { "n2" } else { "n3" };
     cluster.plait(&["pause", follower]).ok();
-    (0..5).for_each(|_| fill_cache());
+    // The log keeps up to eight times the cache.
+    (0..11).for_each(|_| fill_cache());
     cluster.plait(&["resume", follower]).ok();
     wait::until("it has the snapshot", LIMIT, || {
         assert_no_node_has_ended(&cluster);
