@@ -173,7 +173,9 @@ fn what_people_type_works() {
     the_prompt_edits_lines(&cluster);
 
     assert!(cluster.plait(&["isolate", "n3"]).ok().out.contains("cut n3|n1,n2"));
-    assert!(cluster.shell("plait heal && plait wait && plait partition follower").ok().out.contains(": cut n"));
+    assert!(
+        cluster.shell("plait heal && plait wait && plait partition follower").ok().out.contains(": cut n")
+    );
     cluster.shell("plait heal && plait restart n3 && plait wait && plait health").ok();
 
     let leader = cluster.leader();
