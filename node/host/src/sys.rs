@@ -68,13 +68,6 @@ pub fn receive(socket: &UnixStream, buf: &mut ReadBuf<'_>) -> io::Result<usize> 
     }
 }
 
-/// Lowers the priority of the calling thread, and of threads that it starts from now on.
-pub fn give_way() {
-    // SAFETY: the call takes one number and touches no memory of ours. On Linux it affects the calling thread alone.
-    // Lowering the priority can't fail.
-    unsafe { libc::nice(10) };
-}
-
 /// Raises the limit of open files to the allowed maximum, and returns it.
 pub fn raise_open_files() -> io::Result<u64> {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };

@@ -8,6 +8,7 @@
 mod growth;
 mod run;
 
+use crate::api::State;
 use crate::event::Event;
 use crate::lag::INTERVALS;
 use crate::node::Replica;
@@ -53,6 +54,8 @@ pub(crate) struct Checkpoints {
     ticks: u32,
     /// True if the next checkpoint is to replace the older one, even if the newer one is at the same position.
     settling: bool,
+    /// True from a start until the log is cut. A crash may have come between a checkpoint and its cut.
+    owes_cut: bool,
 }
 
 impl Checkpoints {
@@ -61,6 +64,7 @@ impl Checkpoints {
         self.newest_number = self.newest_number.max(number);
         self.places[(number % 2) as usize] =
             Some(Generation { number, index, seqno, weights: [weight, None] });
+        self.owes_cut = true;
     }
 
     /// Records an unreadable checkpoint found at startup, so that its number is not reused.
@@ -207,6 +211,14 @@ impl Replica {
 
     /// At a tick: asks for the checkpoints of an idle node, and for those that free the memory of a dropped table.
     pub(crate) fn tick_checkpoints(&mut self) {
+        // A node that serves has heard which entries the others still need.
+        if self.state == State::Synced
+            && std::mem::take(&mut self.checkpoints.owes_cut)
+            && let Some(older) = self.checkpoints.older()
+        {
+            self.consensus.cut(older.index.next());
+        }
+
         let (last, bytes) = (self.rooms.last.index, self.config.limits.checkpoint_log_bytes);
         self.checkpoints.ticks = (self.checkpoints.ticks + 1) % IDLE_TICKS;
         if self.checkpoints.ticks == 0

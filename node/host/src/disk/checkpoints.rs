@@ -135,8 +135,7 @@ struct Worker {
 
 impl Worker {
     fn run(mut self) {
-        // This thread gets a low priority, because no client waits for it.
-        crate::sys::give_way();
+        // The thread keeps the usual priority, because the cache's writers are held to its pace.
         while let Some(op) = self.wait() {
             let begin = Instant::now();
             let bytes = match &op {
