@@ -7,7 +7,7 @@ use crate::cluster;
 use crate::context::Context;
 use crate::fail::{Code, Fail, Res};
 use crate::home::Place;
-use crate::process;
+use crate::process::{self, Process};
 use crate::slot::Slot;
 use crate::supervise::talk::Pids;
 use serde::Deserialize;
@@ -32,14 +32,24 @@ pub struct Formats {
 fn plait_node(place: &Place) -> Res<Command> {
     let mut command = Command::new(cluster::sibling("plait-node")?);
     command.arg("--lifeline").arg("upgrade").args(Slot::ALL.map(|slot| place.node(slot)));
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     Ok(command)
+}
+
+/// Kills the process when it is dropped, and waits for its end. Until then, it may hold the locks of the nodes' directories.
+struct EndOnDrop(Process);
+
+impl Drop for EndOnDrop {
+    fn drop(&mut self) {
+        self.0.end(std::time::Duration::ZERO);
+    }
 }
 
 /// Runs the command to its end, and gives each line of its output to `each`.
 async fn run(mut command: Command, what: &str, mut each: impl FnMut(String)) -> Res<()> {
     let unfit = |e: std::io::Error| Fail::unfit("can't run plait-node", e.to_string());
     let mut child = command.spawn().map_err(unfit)?;
+    let _process = child.id().and_then(Process::now).map(EndOnDrop);
     // The process ends when this pipe closes, so it does not outlive a `plait` that is killed.
     let _lifeline = child.stdin.take();
     let mut lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();

@@ -16,9 +16,9 @@ const WAIT_MAX: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[cfg_attr(feature = "clap", derive(clap::ValueEnum))]
 pub enum What {
-    /// All nodes serve (or the one that is named), and writes are confirmed
+    /// All nodes serve (or the one that is named), and writes are acknowledged
     Ready,
-    /// Each service confirms a new client's write
+    /// Each service acknowledges a new client's write
     Available,
     /// The nodes that run have the same data
     Equal,

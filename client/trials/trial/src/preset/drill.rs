@@ -36,7 +36,7 @@ const CHECK_MAX: Duration = Duration::from_secs(3);
 pub enum Deed {
     /// Its process is ended at once
     Kill,
-    /// Its process is stopped in order, as for an update
+    /// Its process is stopped gracefully, as for an update
     Stop,
     /// Its links to the other nodes are cut
     Cut,
