@@ -10,7 +10,7 @@ use std::time::Instant;
 
 #[derive(Debug, clap::Args)]
 pub struct RotateArgs {
-    /// The new size, from pro12 to pro120 in steps of 12: PHP's workers, connections, processors and the cache's memory
+    /// The new size, from pro12 to pro120 in steps of 12: PHP's workers, connections, CPUs and the cache's memory
     #[arg(long = "size", visible_alias = "plan", value_name = "SIZE")]
     plan: Option<Size>,
     /// Set a key of the nodes' configuration, as in host.sql_connections_max=500; it is kept in cluster.toml
