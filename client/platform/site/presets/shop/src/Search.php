@@ -27,8 +27,12 @@ final class Search
             $lines .= json_encode(['name' => $product['name'], 'story' => $product['story']], JSON_THROW_ON_ERROR);
             $lines .= "\n";
         }
+
+        // Until the replicas of a new index are filled, one server has its only copy.
+        $copied = "{$url}_cluster/health/shop?wait_for_events=languid&wait_for_no_initializing_shards=true&timeout=60s";
         return Http::send('PUT', "{$url}_index_template/shop", $headers, $template, 60) !== null
-            && str_contains((string) Http::send('POST', "{$url}shop/_bulk?refresh", $headers, $lines, 60), ':false,');
+            && str_contains((string) Http::send('POST', "{$url}shop/_bulk?refresh", $headers, $lines, 60), ':false,')
+            && Http::send('GET', $copied, $headers, '', 60) !== null;
     }
 
     /** @return ?list<int> the products, the best first; null without a search server that answers */
