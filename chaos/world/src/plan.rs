@@ -10,6 +10,7 @@ mod checkpoints;
 mod draw;
 pub mod fields;
 pub(crate) mod floods;
+mod laggards;
 mod names;
 mod recoveries;
 mod written;

@@ -217,6 +217,7 @@ impl Bug {
             Bug::Order(order::Bug::FixedCheckpointInterval | order::Bug::ReplayDropsEntry) => "large-cache",
             Bug::Order(order::Bug::LeaseByCommit | order::Bug::UnfinishedEntryExpires) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
+            Bug::Order(order::Bug::GrantsToLaggards) => "laggards",
             Bug::Order(
                 order::Bug::LearnerServes
                 | order::Bug::LearnerCounted
@@ -231,7 +232,7 @@ impl Bug {
                 cache::Bug::LossNotCounted | cache::Bug::OldBatchAccepted | cache::Bug::DeposedUnnoticed,
             )
             | Bug::Files(files::Bug::EndedLockWrites) => "failover",
-            Bug::Files(files::Bug::CachedBeyondLease) => "attributes",
+            Bug::Files(files::Bug::CachedBeyondLease | files::Bug::KernelNotAwaited) => "attributes",
             Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
             Bug::Store(
                 store::Bug::IdsInterleaved

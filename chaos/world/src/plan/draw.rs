@@ -15,7 +15,7 @@ use crate::workload;
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 24] = [
+pub const PROFILES: [&str; 25] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -40,6 +40,7 @@ pub const PROFILES: [&str; 24] = [
     FLOODS,
     "attributes",
     LARGE_CACHE,
+    "laggards",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -153,6 +154,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         FLOODS => super::floods::flooding(plan),
         LARGE_CACHE => super::floods::with_large_cache(plan),
         "attributes" => super::attributes::looking_up(plan),
+        "laggards" => super::laggards::crashing(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -177,9 +179,8 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "checkpoints" => faults(seed, &[KV_ERROR, KV_ERROR, KV_ROT, KILL_ALL, POWER_OFF, PARTITION]),
         "probes" if seed % 3 != 1 => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW, KILL_ALL, POWER_OFF]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
-        "gaps" | "backups" | "handovers" | "probes" | "attributes" | FLOODS | LARGE_CACHE | RECOVERIES => {
-            Vec::new()
-        }
+        "gaps" | "backups" | "handovers" | "probes" | "attributes" | "laggards" | FLOODS | LARGE_CACHE
+        | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,
