@@ -32,7 +32,8 @@ manual:
 
 # Pack the programs, the playground, the manual, the labs, completions and licences into an archive and a .deb in target/dist
 dist: build playground manual
-    ./client/programs/dist {{ quote(target / "release") }} {{ quote(target / "dist") }}
+    ./client/programs/optimise
+    ./client/programs/dist {{ quote(target / "packed") }} {{ quote(target / "dist") }}
 
 # Check the simulator and real clusters; `just test nightly` runs the long tier, and `just test fmt real` runs only these steps
 test *steps:

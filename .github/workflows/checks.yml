@@ -67,17 +67,19 @@ jobs:
     runs-on: ${{ matrix.runner }}
     # The programs need a C library that is as new as the builder's, so an older system builds them.
     container: ubuntu:22.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     steps:
       - run: apt-get update -q && apt-get install -qy build-essential curl git
       - uses: actions/checkout@v6
       - uses: dtolnay/rust-toolchain@master
         with:
           toolchain: "1.95"
+          components: llvm-tools
       - run: cargo build --release --locked
+      - run: ./client/programs/optimise
       - run: ./client/learn/play/site
       - run: ./client/programs/manual
-      - run: ./client/programs/dist target/release target/dist
+      - run: ./client/programs/dist target/packed target/dist
       - run: apt-get install -qy --no-install-recommends ./target/dist/*.deb && plait run -- plait sql -e 'SELECT 1'
       - if: runner.arch == 'X64'
         run: tar -C target -czf target/dist/playground.tar.gz playground
