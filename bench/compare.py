@@ -34,7 +34,9 @@ def sql(span: str) -> Rates:
 
 
 def cache(span: str) -> Rates:
-    for case in plait(f"bench cache --peer none --tests set --bytes 3,10000 --pipelines 1 --for {span} --rounds 1")["cases"]:
+    # A run must span several checkpoints, or its rate depends on whether it meets one. They are rarer in a larger cache.
+    workload = "--tests set --bytes 3,10000 --pipelines 1 --mib 32"
+    for case in plait(f"bench cache --peer none {workload} --for {span} --rounds 1")["cases"]:
         for database, rate in zip(["quorum", "async"], case["per_s"], strict=True):
             yield f"SET, {case['bytes']:,} bytes, {database}", rate
 
