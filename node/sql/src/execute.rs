@@ -19,6 +19,7 @@ mod lookup;
 mod members;
 mod outside;
 mod scan;
+mod schema;
 mod search;
 mod sort;
 mod tally;
@@ -114,7 +115,7 @@ pub fn open(plan: &Plan, cx: &Cx<'_, '_>) -> Cursor {
         Plan::One => Box::new(flow::One::default()),
         Plan::Scan(plan) => Box::new(scan::Scan::new(Arc::clone(plan))),
         Plan::List(list, first) => Box::new(list::Listed::new(Arc::clone(list), *first)),
-        Plan::Schema(plan) => Box::new(scan::Schema::new(Arc::clone(plan))),
+        Plan::Schema(plan) => Box::new(schema::Schema::new(Arc::clone(plan), cx)),
         Plan::Filter(plan) => Box::new(flow::Filter::new(Arc::clone(plan), open(&plan.input))),
         Plan::Compute(plan) => Box::new(flow::Compute::new(Arc::clone(plan), open(&plan.input))),
         Plan::Join(sides) => Box::new(flow::Join::new(open(&sides[0]), open(&sides[1]))),

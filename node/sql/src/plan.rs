@@ -20,6 +20,7 @@ mod leaves;
 mod pruning;
 mod pushing;
 mod rewrite;
+mod schema;
 pub(crate) mod spans;
 pub(crate) mod tree;
 

@@ -5,6 +5,7 @@
 
 mod accounts;
 mod activity;
+pub(crate) mod collected;
 mod engine;
 mod filter;
 pub(crate) mod information_schema;
@@ -23,6 +24,7 @@ use crate::session::action::{Turn, Work};
 use crate::session::env::Env;
 use crate::session::vars::Vars;
 use crate::users::rights::Privilege;
+use collected::{Collected, Row, row_bytes};
 use plait_store::{
     Charset, Collation, ColumnHead, ColumnType, Error, Rows, StepResult, Store, TableInfo, Trigger, Txn,
     Value,
@@ -97,6 +99,15 @@ impl Answer {
         }
     }
 
+    /// Like [`of`](Answer::of), for rows whose number grows with the catalogue. Fails as soon as they exceed the budget.
+    pub fn within_budget(
+        columns: &[&str],
+        rows: impl IntoIterator<Item = Row>,
+        vars: &Vars,
+    ) -> Result<Answer, Error> {
+        Ok(Answer::of(columns, Collected::of(vars, rows)?))
+    }
+
     pub fn new(columns: &[&str]) -> Answer {
         Answer::of(columns, [])
     }
@@ -121,6 +132,11 @@ impl Answer {
                 self.rows = self.rows.into_iter().skip(size(*skip)).take(size(*count)).collect();
             }
         }
+
+        // The rows are copied into the result, and from there into packets.
+        let bytes: usize = self.rows.iter().map(row_bytes).sum();
+        vars.held.admit(2 * bytes as u64, "The answer", "Ask for fewer rows at a time")?;
+
         vars.row_count = -1;
         Ok(StepResult::Rows(Rows { columns: self.heads, rows: self.rows.into() }))
     }
@@ -151,9 +167,21 @@ impl Listed {
         let (database, name) = vars.split(info.name());
         Listed { database: database.to_owned(), name: name.to_owned(), info }
     }
+
+    /// The memory without the definition, which the store holds.
+    pub fn bytes(&self) -> usize {
+        size_of::<Listed>() + self.database.len() + self.name.len()
+    }
 }
 
-impl Catalogue<'_> {
+impl<'a> Catalogue<'a> {
+    /// The whole catalogue, as the statement sees it.
+    fn of(env: &'a mut Env<'_>) -> Catalogue<'a> {
+        env.txn.read_catalogue(env.store);
+        let (store, vars, ctx, locks) = (env.store, &*env.vars, env.ctx, &env.local.queues);
+        Catalogue { txn: env.txn, store, vars, ctx, locks, schema: None, table: None }
+    }
+
     /// Returns whether a table belongs to the session alone.
     fn is_temporary(&self, info: &Arc<TableInfo>) -> bool {
         self.vars.temporary.table(info.name()).is_some_and(|own| Arc::ptr_eq(&own.info, info))
@@ -205,10 +233,9 @@ impl Catalogue<'_> {
     }
 
     /// The functions or the procedures that the session may know of.
-    fn routines(&mut self, function: bool) -> Vec<Routine> {
-        let mut all = routine::all(self.txn, self.store, self.vars, function);
-        all.retain(|routine| self.may_read(&routine.database).is_ok());
-        all
+    fn routines(&self, function: bool) -> impl Iterator<Item = Routine> {
+        routine::all(self.store, self.vars, function)
+            .filter(|routine| self.may_read(&routine.database).is_ok())
     }
 
     /// Fails unless the session may read the routines of a database.
@@ -239,7 +266,7 @@ impl Catalogue<'_> {
     fn answer(&mut self, subject: &OfCatalogue, filter: &Filter) -> Result<Answer, Error> {
         let pattern = if let Filter::Like(pattern) = filter { Some(pattern.as_str()) } else { None };
         match subject {
-            OfCatalogue::Databases => Ok(stored::databases(self, pattern)),
+            OfCatalogue::Databases => stored::databases(self, pattern),
             OfCatalogue::CreateDatabase { name, if_not_exists } => {
                 stored::create_database(self, name, *if_not_exists)
             }
@@ -250,9 +277,9 @@ impl Catalogue<'_> {
             OfCatalogue::Columns { table, full } => tables::columns(self, table, *full),
             OfCatalogue::Index(table) => tables::indexes(self, table),
             OfCatalogue::CreateTable { table, view } => tables::create(self, table, *view),
-            OfCatalogue::Triggers(database) => stored::triggers(self, database.as_deref()),
+            OfCatalogue::Triggers(database) => stored::triggers(self, database.as_deref(), pattern),
             OfCatalogue::CreateTrigger(name) => stored::create_trigger(self, name),
-            OfCatalogue::Routines { function } => Ok(stored::routines(self, *function)),
+            OfCatalogue::Routines { function } => stored::routines(self, *function),
             OfCatalogue::CreateRoutine { name, function } => stored::create_routine(self, name, *function),
             OfCatalogue::Grants(account) => users::grants(self, account.as_ref()),
             OfCatalogue::EngineStatus => engine::status(self),
@@ -277,18 +304,7 @@ impl Show {
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
         let result = match self {
             Show::Catalogue(subject, filter) => env.statement().and_then(|()| {
-                env.txn.read_catalogue(env.store);
-                let (store, vars, ctx) = (env.store, &*env.vars, env.ctx);
-                let answer = Catalogue {
-                    txn: env.txn,
-                    store,
-                    vars,
-                    ctx,
-                    locks: &env.local.queues,
-                    schema: None,
-                    table: None,
-                }
-                .answer(subject, filter)?;
+                let answer = Catalogue::of(env).answer(subject, filter)?;
                 answer.filtered(filter, env.vars, env.ctx)
             }),
             Show::Upkeep(run) => match run.go_on(env).transpose() {

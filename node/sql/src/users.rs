@@ -50,11 +50,11 @@ pub fn find(store: &Store, account: &Account) -> Option<User> {
 }
 
 /// All stored users, sorted by name and host.
-pub fn all(store: &Store) -> Vec<(Account, User)> {
+pub fn all(store: &Store) -> impl Iterator<Item = (Account, User)> {
     let read = |(name, value): (Name, Vec<u8>)| {
         Some((Account { user: name.database, host: name.name }, User::decode(&value)?))
     };
-    store.objects(Kind::User, store.applied()).into_iter().filter_map(read).collect()
+    store.each_object(Kind::User, store.applied()).filter_map(read)
 }
 
 /// The account as which `user` logs in from an address. As in MySQL, the most specific host pattern wins.
@@ -63,7 +63,7 @@ pub fn for_login(store: &Store, user: &str, address: &str) -> Option<(Account, U
     let fits = |host: &str| {
         (local && host == "localhost") || crate::function::like::matches(address, host, Collation::default())
     };
-    let fitting = all(store).into_iter().filter(|(account, _)| account.user == user && fits(&account.host));
+    let fitting = all(store).filter(|(account, _)| account.user == user && fits(&account.host));
     fitting.max_by_key(|(account, _)| account.host.find(['%', '_']).unwrap_or(usize::MAX))
 }
 

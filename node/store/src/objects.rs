@@ -145,12 +145,18 @@ impl Store {
 
     /// All objects of one kind as of seqno `at`, sorted by database and name.
     pub fn objects(&self, kind: Kind, at: Seqno) -> Vec<(Name, Vec<u8>)> {
-        let Some(info) = self.table(TABLE, at) else { return Vec::new() };
+        self.each_object(kind, at).collect()
+    }
+
+    /// Like [`objects`](Store::objects), but copies one object at a time.
+    pub fn each_object(&self, kind: Kind, at: Seqno) -> impl Iterator<Item = (Name, Vec<u8>)> {
         let from = key::encode(&[Value::Int(kind as i64)]);
         let to = key::past(&from);
         let span = (Bound::Included(&from[..]), Bound::Excluded(&to[..]));
-        let rows = self.tables[&info.id].rows.between(span);
-        rows.filter_map(|(_, entry)| read(kind, entry.at(at)?.raw()?)).collect()
+
+        let rows = self.table(TABLE, at).map(|info| self.tables[&info.id].rows.between(span));
+        let entries: Vec<_> = rows.into_iter().flatten().map(|(_, entry)| entry).collect();
+        entries.into_iter().filter_map(move |entry| read(kind, entry.at(at)?.raw()?))
     }
 
     /// Refuses a new table whose database was dropped after the statement was planned.
@@ -223,11 +229,5 @@ impl Txn {
     pub fn object(&mut self, store: &Store, name: &Name) -> Option<Vec<u8>> {
         self.read_catalogue(store);
         store.object(name, store.applied())
-    }
-
-    /// Like [`object`](Txn::object), for all objects of one kind.
-    pub fn objects(&mut self, store: &Store, kind: Kind) -> Vec<(Name, Vec<u8>)> {
-        self.read_catalogue(store);
-        store.objects(kind, store.applied())
     }
 }

@@ -74,11 +74,11 @@ pub fn routine(
 }
 
 /// All functions or all procedures.
-pub fn all(txn: &mut Txn, store: &Store, vars: &Vars, function: bool) -> Vec<Routine> {
+pub fn all(store: &Store, vars: &Vars, function: bool) -> impl Iterator<Item = Routine> {
     let read = |(name, value): (Name, Vec<u8>)| {
         Routine::decode(if name.database.is_empty() { &vars.home } else { &name.database }, &value)
     };
-    txn.objects(store, kind(function)).into_iter().filter_map(read).collect()
+    store.each_object(kind(function), store.applied()).filter_map(read)
 }
 
 pub fn missing(database: &str, name: &str, function: bool) -> Error {

@@ -10,7 +10,6 @@ use crate::function::Checks;
 use crate::plan::access::{Access, How, Path};
 use crate::plan::spans::{Span, of_integers, spans};
 use crate::plan::tree;
-use crate::show::information_schema;
 use plait_store::{Datum, Isolation, Locking, Scan as Range, Value, Walk, key, row};
 use std::borrow::Cow;
 use std::ops::ControlFlow;
@@ -364,40 +363,5 @@ impl Operator for Scan {
     fn rewind(&mut self) {
         (self.begun, self.at, self.rows) = (false, 0, 0);
         self.failed = None;
-    }
-}
-
-/// Reads a table of information_schema.
-pub struct Schema {
-    plan: Arc<tree::Schema>,
-    rows: Option<std::vec::IntoIter<Vec<Value>>>,
-}
-
-impl Schema {
-    pub fn new(plan: Arc<tree::Schema>) -> Schema {
-        Schema { plan, rows: None }
-    }
-}
-
-impl Operator for Schema {
-    fn next(&mut self, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<bool, Stop> {
-        cx.spend()?;
-        if self.rows.is_none() {
-            let mut hints = [None, None];
-            for (hint, expr) in hints.iter_mut().zip(&self.plan.hints) {
-                let datum = expr.as_ref().map(|expr| expr.pure(row, cx.checks)).transpose()?;
-                *hint = datum.and_then(|datum| Some(datum.to_text()?.trim_end_matches(' ').to_owned()));
-            }
-            let [schema, table] = hints.each_ref().map(Option::as_deref);
-            let rows = information_schema::rows(&self.plan.name, cx.env, schema, table);
-            self.rows = Some(rows.into_iter());
-        }
-        let Some(values) = self.rows.as_mut().and_then(Iterator::next) else { return Ok(false) };
-        row[self.plan.first..].iter_mut().zip(values).for_each(|(cell, value)| *cell = value);
-        Ok(true)
-    }
-
-    fn rewind(&mut self) {
-        self.rows = None;
     }
 }

@@ -5,7 +5,7 @@ use crate::bind::tree::{Hints, Joins, Part, Relation, Set, Source, Table};
 use crate::expr::{ColumnId, Expr};
 use crate::plan::access::{Branch, restrictions};
 use crate::plan::joins::Step;
-use crate::plan::tree::{Derived, Plan, Schema};
+use crate::plan::tree::{Derived, Plan};
 use crate::plan::{Planner, estimate};
 use plait_store::Error;
 use std::ops::Range;
@@ -212,12 +212,9 @@ impl Planner<'_, '_> {
                 }
             }
             Source::Schema { name, heads } => {
-                let hints = ["TABLE_SCHEMA", "TABLE_NAME"].map(|name| {
-                    let id = columns.start + heads.iter().position(|head| head.name == name)?;
-                    conditions.iter().find_map(|condition| self.fixed_to(condition, id))
-                });
-                let rows = if hints[1].is_some() { 10.0 } else { estimate::SCHEMA_ROWS };
-                let plan = Plan::Schema(Arc::new(Schema { name, first: columns.start, hints }));
+                let schema = self.schema(name, &heads, columns.start, conditions);
+                let rows = if schema.hints[1].is_some() { 10.0 } else { estimate::SCHEMA_ROWS };
+                let plan = Plan::Schema(Arc::new(schema));
                 Rows::Planned {
                     step: Step { plan, rows, cost: rows, setup: 0.0, sorted: false },
                     depends: Vec::new(),
@@ -257,17 +254,5 @@ impl Planner<'_, '_> {
         let (rows, cost) = (step.rows / runs, step.cost / runs);
         let derived = Derived { input: step.plan, name: name.into(), rows, lateral: runs > 1.0 };
         Ok(Step { plan: Plan::Derived(Arc::new(derived)), rows, cost, ..step })
-    }
-
-    /// The constant text that a condition requires a column to be, byte for byte.
-    fn fixed_to(&self, condition: &Expr, column: ColumnId) -> Option<Expr> {
-        let crate::expr::Op::Compare(crate::function::operators::Comparison::Eq, collation) = condition.op
-        else {
-            return None;
-        };
-        let at = condition.args.iter().position(|arg| arg.as_column() == Some(column))?;
-        let value = &condition.args[1 - at];
-        let exact = collation == collation.charset().bin_collation();
-        (exact && value.ty.is_text() && self.frame.is_constant(value)).then(|| value.clone())
     }
 }

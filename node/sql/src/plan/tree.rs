@@ -91,8 +91,12 @@ pub struct Leap {
 pub struct Schema {
     pub name: String,
     pub first: ColumnId,
-    /// The values that TABLE_SCHEMA and TABLE_NAME must have.
+    /// The columns that name the database of the described table, and those that name the table itself.
+    pub names: [Vec<ColumnId>; 2],
+    /// The values that these two names must have.
     pub hints: [Option<Expr>; 2],
+    /// The conditions that read only these names.
+    pub conditions: Vec<Expr>,
 }
 
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 use crate::ddl::refuse;
 use crate::ddl::written::quoted;
 use crate::parse::name::Account;
+use crate::show::collected::Collected;
 use crate::show::users::sees_others;
 use crate::show::{Answer, Catalogue, row};
 use crate::users::rights::{Level, Privilege, Rights};
@@ -24,13 +25,13 @@ const PLUGIN: &str = "mysql_native_password";
 const HASH_BYTES: usize = 20;
 
 /// The users of the configuration, and then the stored ones.
-fn all(it: &Catalogue<'_>) -> Vec<(Account, User)> {
+fn all(it: &Catalogue<'_>) -> impl Iterator<Item = (Account, User)> {
     let configured = it.vars.client.configured.iter().map(|name| {
         let hashes = it.vars.client.configured_hashes.get(name).map_or(Vec::new(), |hash| hash.to_vec());
         let user = User { hashes, rights: Rights::everything(), ..User::default() };
         (Account { user: name.clone(), host: "%".into() }, user)
     });
-    configured.chain(users::all(it.store)).collect()
+    configured.chain(users::all(it.store))
 }
 
 fn letter(yes: bool) -> Value {
@@ -48,32 +49,35 @@ fn hash(user: &User) -> String {
     user.hashes.get(..HASH_BYTES).map_or_else(String::new, |hash| format!("*{}", digits(hash)))
 }
 
-pub fn user(it: &mut Catalogue<'_>) -> Vec<Vec<Value>> {
+pub fn user(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     let one = |(account, user): (Account, User)| {
         let ssl = if user.needs_tls { "ANY" } else { "" };
         let rest = row![ssl, "", "", "", 0, 0, 0, 0, PLUGIN, hash(&user), "N"];
         let rights = letters(&Level::Server, user.rights.on(None, None));
         [row![account.host, account.user], rights, rest, vec![letter(user.locked)]].concat()
     };
-    all(it).into_iter().map(one).collect()
+    Collected::of(it.vars, all(it).map(one))
 }
 
 /// One row for each grant for which `row` gives one.
-fn grants(it: &Catalogue<'_>, row: fn(&Account, &Level, Privilege) -> Option<Vec<Value>>) -> Vec<Vec<Value>> {
+fn grants(
+    it: &Catalogue<'_>,
+    row: fn(&Account, &Level, Privilege) -> Option<Vec<Value>>,
+) -> Result<Collected, Error> {
     let of_user = |(account, user): (Account, User)| {
         user.rights.0.into_iter().filter_map(move |(level, granted)| row(&account, &level, granted))
     };
-    all(it).into_iter().flat_map(of_user).collect()
+    Collected::of(it.vars, all(it).flat_map(of_user))
 }
 
-pub fn db(it: &mut Catalogue<'_>) -> Vec<Vec<Value>> {
+pub fn db(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     grants(it, |account, level, granted| {
         let Level::Databases(pattern) = level else { return None };
         Some([row![&account.host, pattern, &account.user], letters(level, granted)].concat())
     })
 }
 
-pub fn tables_priv(it: &mut Catalogue<'_>) -> Vec<Vec<Value>> {
+pub fn tables_priv(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     grants(it, |account, level, granted| {
         let Level::Table(database, table) = level else { return None };
         let capitals = |word: &str| word[..1].to_owned() + &word[1..].to_ascii_lowercase();
@@ -90,7 +94,7 @@ pub fn create_user(it: &Catalogue<'_>, account: Option<&Account>) -> Result<Answ
         sees_others(it)?;
     }
     let Account { user: name, host } = &account;
-    let Some((_, user)) = all(it).into_iter().find(|(other, _)| *other == account) else {
+    let Some((_, user)) = all(it).find(|(other, _)| *other == account) else {
         return Err(refuse(
             1396,
             "HY000",

@@ -3,7 +3,9 @@
 use crate::ddl::routine::{self, Routine, word};
 use crate::ddl::written::{quoted, show_create_routine, show_create_trigger, trigger_words};
 use crate::ddl::{database, trigger};
+use crate::function::like;
 use crate::parse::name::TableRef;
+use crate::show::collected::Collected;
 use crate::show::{Answer, Catalogue, NULL, row};
 use crate::users::rights::Privilege;
 use plait_base::Wall;
@@ -27,9 +29,9 @@ pub const ROUTINES: &[&str] = &[
 /// The last three columns of every list of stored programs.
 const CONTEXT: [&str; 3] = ["character_set_client", "collation_connection", "Database Collation"];
 
-pub fn databases(it: &Catalogue<'_>, pattern: Option<&str>) -> Answer {
+pub fn databases(it: &Catalogue<'_>, pattern: Option<&str>) -> Result<Answer, Error> {
     let first = format!("=Database{}", pattern.map(|pattern| format!(" ({pattern})")).unwrap_or_default());
-    Answer::of(&[&first], it.databases().into_iter().map(|(name, _)| row![name]))
+    Answer::within_budget(&[&first], it.databases().into_iter().map(|(name, _)| row![name]), it.vars)
 }
 
 pub fn create_database(it: &Catalogue<'_>, name: &str, if_not_exists: bool) -> Result<Answer, Error> {
@@ -55,9 +57,18 @@ pub fn trigger_context(table: &TableDef, trigger: &Trigger) -> Vec<Value> {
     row![written_in(literals), literals, variables]
 }
 
-pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer, Error> {
-    let mut rows = Vec::new();
-    for table in it.tables_of(database)? {
+pub fn triggers(
+    it: &mut Catalogue<'_>,
+    database: Option<&str>,
+    pattern: Option<&str>,
+) -> Result<Answer, Error> {
+    let mut tables = it.tables_of(database)?;
+    tables.retain(|table| {
+        pattern.is_none_or(|pattern| like::matches(&table.name, pattern, Collation::default()))
+    });
+
+    let mut rows = Collected::new(it.vars);
+    for table in tables {
         let mut triggers: Vec<_> = it.triggers(&table).iter().collect();
         triggers.sort_by_key(|trigger| (trigger.event as u8, !trigger.before));
         for trigger in triggers {
@@ -72,7 +83,7 @@ pub fn triggers(it: &mut Catalogue<'_>, database: Option<&str>) -> Result<Answer
                 &trigger.sql_mode,
                 &trigger.definer
             ];
-            rows.push([own, trigger_context(&table.info.def, trigger)].concat());
+            rows.extend([[own, trigger_context(&table.info.def, trigger)].concat()])?;
         }
     }
     let own = ["Trigger", "Event", "=Table", "Statement", "Timing", "Created", "sql_mode", "Definer"];
@@ -102,8 +113,7 @@ pub fn time(it: &Catalogue<'_>, at: Wall) -> String {
     it.vars.zone().to_local(&now(ColumnType::DateTime { digits: 0 }, at))
 }
 
-pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Answer {
-    let all = it.routines(function);
+pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Result<Answer, Error> {
     let one = |routine: &Routine| {
         let mut row = row![&routine.database, &routine.name, word(function), &routine.definer];
         row.extend(row![
@@ -114,7 +124,8 @@ pub fn routines(it: &mut Catalogue<'_>, function: bool) -> Answer {
         ]);
         [row, routine_context(routine)].concat()
     };
-    Answer { named_by: 1, ..Answer::of(ROUTINES, all.iter().map(one)) }
+    let rows = it.routines(function).map(|routine| one(&routine));
+    Ok(Answer { named_by: 1, ..Answer::within_budget(ROUTINES, rows, it.vars)? })
 }
 
 pub fn create_routine(it: &mut Catalogue<'_>, name: &TableRef, function: bool) -> Result<Answer, Error> {

@@ -79,7 +79,7 @@ pub fn status(
         pattern.is_none_or(|pattern| like::matches(&table.name, pattern, Collation::default()))
     });
     let rows = tables.iter().map(|table| [row![&table.name], status_cells(it, table)].concat());
-    Ok(Answer::of(&columns.split(' ').collect::<Vec<_>>(), rows))
+    Answer::within_budget(&columns.split(' ').collect::<Vec<_>>(), rows, it.vars)
 }
 
 /// `SHOW CREATE TABLE` or `SHOW CREATE VIEW`. If `view` is set, the name must refer to a view.

@@ -3,6 +3,7 @@
 use crate::ddl::refuse;
 use crate::ddl::written::quoted;
 use crate::parse::name::Account;
+use crate::show::collected::Collected;
 use crate::show::{Answer, Catalogue, row};
 use crate::users;
 use crate::users::rights::{Level, Privilege, Rights};
@@ -45,16 +46,16 @@ pub fn grants(it: &Catalogue<'_>, account: Option<&Account>) -> Result<Answer, E
         let option = if privileges.has(Privilege::GRANT_OPTION) { " WITH GRANT OPTION" } else { "" };
         row![format!("GRANT {names} ON {on} TO {}@{}{option}", quoted(user), quoted(host))]
     };
-    Ok(Answer::of(&[&format!("Grants for {user}@{host}")], rights.0.iter().map(line)))
+    Answer::within_budget(&[&format!("Grants for {user}@{host}")], rights.0.iter().map(line), it.vars)
 }
 
 /// One row for each privilege at the levels for which `cells` gives the cells that name them.
-pub fn privileges(it: &Catalogue<'_>, cells: fn(&Level) -> Option<Vec<Value>>) -> Vec<Vec<Value>> {
+pub fn privileges(it: &Catalogue<'_>, cells: fn(&Level) -> Option<Vec<Value>>) -> Result<Collected, Error> {
     let own = (it.vars.account(), Rights::clone(&it.vars.access.rights()));
-    let others =
-        users::all(it.store).into_iter().filter(|(account, _)| *account != own.0 && sees_others(it).is_ok());
-    let others: Vec<_> = others.map(|(account, user)| (account, user.rights)).collect();
-    let mut rows = Vec::new();
+    let account = own.0.clone();
+    let others = users::all(it.store).filter(|(other, _)| *other != account && sees_others(it).is_ok());
+    let others = others.map(|(account, user)| (account, user.rights));
+    let mut rows = Collected::new(it.vars);
     for (Account { user, host }, mut rights) in std::iter::once(own).chain(others) {
         rights.0.entry(Level::Server).or_default();
         for (level, privileges) in
@@ -63,11 +64,11 @@ pub fn privileges(it: &Catalogue<'_>, cells: fn(&Level) -> Option<Vec<Value>>) -
             let usage = privileges.names().next().is_none().then_some("USAGE");
             for name in privileges.names().chain(usage) {
                 let last = row![name, privileges.has(Privilege::GRANT_OPTION)];
-                rows.push([row![format!("'{user}'@'{host}'"), "def"], level.clone(), last].concat());
+                rows.extend([[row![format!("'{user}'@'{host}'"), "def"], level.clone(), last].concat()])?;
             }
         }
     }
-    rows
+    Ok(rows)
 }
 
 /// The answer to [`Request::Account`](crate::Request::Account).

@@ -14,6 +14,7 @@ mod older;
 mod pairs;
 mod planner;
 mod reads;
+mod schema;
 mod starts;
 
 use crate::local::Local;

@@ -25,7 +25,7 @@ impl Login {
             locked: found.locked,
             needs_tls: found.needs_tls,
         };
-        all(store).into_iter().map(login).collect()
+        all(store).map(login).collect()
     }
 
     /// The operation that gives an existing user these hashes. `None` if there is no such user.

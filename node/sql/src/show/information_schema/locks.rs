@@ -2,12 +2,12 @@
 //!
 //! As there, `INNODB_LOCKS` lists only the locks that somebody waits for, and those that are in their way.
 
-use super::Rows;
 use crate::contention::row_locks::report::{Transaction, Wait};
+use crate::show::collected::Collected;
 use crate::show::{Catalogue, row};
 use crate::users::rights::Privilege;
 use plait_base::Wall;
-use plait_store::{ColumnType, Isolation, LockMode, PRIMARY, convert, key};
+use plait_store::{ColumnType, Error, Isolation, LockMode, PRIMARY, convert, key};
 
 pub const TRX: &str = "#trx_id trx_state trx_started trx_requested_lock_id trx_wait_started #trx_weight \
                        #trx_mysql_thread_id trx_query #trx_lock_structs #trx_rows_locked #trx_rows_modified \
@@ -27,7 +27,7 @@ fn lock_id(transaction: &Transaction, wait: &Wait<'_>) -> String {
     format!("{}:{}:{}:{}", transaction.id, table.0, index.map_or(0, |at| at + 1), key::show(wait.key))
 }
 
-pub fn transactions(it: &mut Catalogue<'_>) -> Rows {
+pub fn transactions(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     let time = |wall: Wall| it.vars.zone().to_local(&convert::now(ColumnType::DateTime { digits: 0 }, wall));
     let shown = |(session, trx, wait): (u64, &Transaction, Option<Wait<'_>>)| {
         let (locks, rows) = it.locks.locks_of(session);
@@ -54,11 +54,12 @@ pub fn transactions(it: &mut Catalogue<'_>) -> Rows {
             u64::from(trx.is_read_only),
         ]
     };
-    visible(it).map(shown).collect()
+    Collected::of(it.vars, visible(it).map(shown))
 }
 
-pub fn locks(it: &mut Catalogue<'_>) -> Rows {
-    let mut rows = Rows::new();
+pub fn locks(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
+    let mut rows = Collected::new(it.vars);
+    let mut known = std::collections::BTreeSet::new();
     for (trx, wait) in visible(it).filter_map(|(_, trx, wait)| Some((trx, wait?))) {
         let (id, index) = wait.space;
         let Some(info) = it.store.name_of(id).and_then(|name| it.store.table(name, it.store.applied()))
@@ -73,21 +74,21 @@ pub fn locks(it: &mut Catalogue<'_>) -> Rows {
             let name = format!("`{database}`.`{table}`");
             let lock =
                 row![lock_id(holder, &wait), holder.id, mode, "RECORD", name, index, key::show(wait.key)];
-            if rows.iter().all(|known| known[0] != lock[0]) {
-                rows.push(lock);
+            if known.insert(lock_id(holder, &wait)) {
+                rows.extend([lock])?;
             }
         }
     }
-    rows
+    Ok(rows)
 }
 
-pub fn waits(it: &mut Catalogue<'_>) -> Rows {
-    let mut rows = Rows::new();
+pub fn waits(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
+    let mut rows = Collected::new(it.vars);
     for (trx, wait) in visible(it).filter_map(|(_, trx, wait)| Some((trx, wait?))) {
         let pair = |(other, _): &(&Transaction, _)| {
             row![trx.id, lock_id(trx, &wait), other.id, lock_id(other, &wait)]
         };
-        rows.extend(wait.blockers.iter().map(pair));
+        rows.extend(wait.blockers.iter().map(pair))?;
     }
-    rows
+    Ok(rows)
 }

@@ -5,72 +5,64 @@ use crate::ddl::long;
 use crate::ddl::routine::{Routine, word};
 use crate::ddl::written::{default_shown, direction_word, extra, trigger_words, type_of, view_owner};
 use crate::parse::complete::shown;
+use crate::show::collected::Collected;
 use crate::show::stored::{routine_context, security, time, trigger_context, written_in};
 use crate::show::tables::{PRIVILEGES, collation_of, key_mark, kind, status_cells};
 use crate::show::{Catalogue, Listed, NULL, row};
 use crate::users::rights::Privilege;
-use plait_store::{Collation, Column, ColumnType, Form, Value};
+use plait_store::{Collation, Column, ColumnType, Error, Form, Value};
 
-pub fn schemata(it: &mut Catalogue<'_>) -> Rows {
+pub fn schemata(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     let one = |(name, collation): (String, Collation)| {
         row!["def", name, collation.charset(), collation, NULL, false]
     };
-    it.databases().into_iter().map(one).collect()
+    Collected::of(it.vars, it.databases().into_iter().map(one))
 }
 
-pub fn tables(it: &mut Catalogue<'_>) -> Rows {
-    let tables = it.tables();
-    tables
-        .iter()
-        .map(|table| {
-            [row!["def", &table.database, &table.name, kind(table)], status_cells(it, table)].concat()
-        })
-        .collect()
+pub fn tables(it: &mut Catalogue<'_>, table: &Listed) -> Rows {
+    vec![[row!["def", &table.database, &table.name, kind(table)], status_cells(it, table)].concat()]
 }
 
-pub fn views(it: &mut Catalogue<'_>) -> Rows {
-    let (vars, store, tables) = (it.vars, it.store, it.tables());
-    let one = |Listed { database, name, info }: &Listed| {
-        let collation = info.is_view().then_some(info.def.collation)?;
-        let query = vars.may(Privilege::SHOW_VIEW, database, Some(name));
-        let query =
-            query.map(|()| crate::bind::view::shown(store, &vars.client, &info.def)).unwrap_or_default();
-        let (definer, security) = view_owner(&info.def, vars);
-        Some(row![
-            "def",
-            database,
-            name,
-            query,
-            "NONE",
-            false,
-            definer,
-            security,
-            written_in(collation),
-            collation
-        ])
-    };
-    tables.iter().filter_map(one).collect()
+pub fn views(it: &mut Catalogue<'_>, Listed { database, name, info }: &Listed) -> Rows {
+    if !info.is_view() {
+        return Vec::new();
+    }
+
+    let query = it.vars.may(Privilege::SHOW_VIEW, database, Some(name));
+    let query =
+        query.map(|()| crate::bind::view::shown(it.store, &it.vars.client, &info.def)).unwrap_or_default();
+    let (definer, security) = view_owner(&info.def, it.vars);
+    let collation = info.def.collation;
+    vec![row![
+        "def",
+        database,
+        name,
+        query,
+        "NONE",
+        false,
+        definer,
+        security,
+        written_in(collation),
+        collation
+    ]]
 }
 
-pub fn columns(it: &mut Catalogue<'_>) -> Rows {
+pub fn columns(it: &mut Catalogue<'_>, Listed { database, name, info }: &Listed) -> Rows {
     let mut rows = Vec::new();
-    for Listed { database, name, info } in &it.tables() {
-        for (at, column) in info.def.visible().iter().enumerate() {
-            let default = default_shown(&info.def, at, it.vars);
-            let mut row = row!["def", database, name, &column.name, at + 1, default, column.nullable];
-            row.extend(type_cells(column));
-            let generated =
-                column.generated.as_ref().map(|generated| shown(&generated.text)).unwrap_or_default();
-            row.extend(row![
-                key_mark(&info.def, at),
-                extra(&info.def, at),
-                PRIVILEGES,
-                &column.comment,
-                generated,
-                NULL
-            ]);
-            rows.push(row);
-        }
+    for (at, column) in info.def.visible().iter().enumerate() {
+        let default = default_shown(&info.def, at, it.vars);
+        let mut row = row!["def", database, name, &column.name, at + 1, default, column.nullable];
+        row.extend(type_cells(column));
+        let generated = column.generated.as_ref().map(|generated| shown(&generated.text)).unwrap_or_default();
+        row.extend(row![
+            key_mark(&info.def, at),
+            extra(&info.def, at),
+            PRIVILEGES,
+            &column.comment,
+            generated,
+            NULL
+        ]);
+        rows.push(row);
     }
     rows
 }
@@ -111,50 +103,25 @@ fn type_cells(column: &Column) -> Vec<Value> {
     row![plain, chars, bytes, digits, scale, fraction, collation.map(Collation::charset), collation, &name]
 }
 
-pub fn triggers(it: &mut Catalogue<'_>) -> Rows {
+pub fn triggers(it: &mut Catalogue<'_>, table @ Listed { database, name, info }: &Listed) -> Rows {
     let mut rows = Vec::new();
-    for table @ Listed { database, name, info } in &it.tables() {
-        for (at, trigger) in it.triggers(table).iter().enumerate() {
-            let (timing, event) = trigger_words(trigger);
-            let order = info.def.triggers[..=at]
-                .iter()
-                .filter(|other| trigger_words(other) == (timing, event))
-                .count();
-            let mut row = row![
-                "def",
-                database,
-                &trigger.name,
-                event,
-                "def",
-                database,
-                name,
-                order,
-                NULL,
-                &trigger.body
-            ];
-            row.extend(row![
-                "ROW",
-                timing,
-                NULL,
-                NULL,
-                "OLD",
-                "NEW",
-                NULL,
-                &trigger.sql_mode,
-                &trigger.definer
-            ]);
-            rows.push([row, trigger_context(&info.def, trigger)].concat());
-        }
+    for (at, trigger) in it.triggers(table).iter().enumerate() {
+        let (timing, event) = trigger_words(trigger);
+        let order =
+            info.def.triggers[..=at].iter().filter(|other| trigger_words(other) == (timing, event)).count();
+        let mut row =
+            row!["def", database, &trigger.name, event, "def", database, name, order, NULL, &trigger.body];
+        row.extend(row!["ROW", timing, NULL, NULL, "OLD", "NEW", NULL, &trigger.sql_mode, &trigger.definer]);
+        rows.push([row, trigger_context(&info.def, trigger)].concat());
     }
     rows
 }
 
-fn all_routines(it: &mut Catalogue<'_>) -> Vec<Routine> {
-    [true, false].into_iter().flat_map(|function| it.routines(function)).collect()
+fn all_routines(it: &Catalogue<'_>) -> impl Iterator<Item = Routine> {
+    it.routines(true).chain(it.routines(false))
 }
 
-pub fn routines(it: &mut Catalogue<'_>) -> Rows {
-    let all = all_routines(it);
+pub fn routines(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
     let one = |routine: &Routine| {
         let mut row = row![&routine.name, "def", &routine.database, &routine.name, word(routine.function)];
         row.extend(
@@ -174,11 +141,11 @@ pub fn routines(it: &mut Catalogue<'_>) -> Rows {
         row.extend(row![routine.sql_mode.to_string(), &routine.comment, &routine.definer]);
         [row, routine_context(routine)].concat()
     };
-    all.iter().map(one).collect()
+    Collected::of(it.vars, all_routines(it).map(|routine| one(&routine)))
 }
 
-pub fn parameters(it: &mut Catalogue<'_>) -> Rows {
-    let mut rows = Vec::new();
+pub fn parameters(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
+    let mut rows = Collected::new(it.vars);
     for routine in all_routines(it) {
         let returned = routine.returns.iter().map(|column| (row![0, NULL, NULL], column));
         let params = routine.params.iter().zip(1_i64..);
@@ -186,8 +153,8 @@ pub fn parameters(it: &mut Catalogue<'_>) -> Rows {
             .map(|((direction, column), at)| (row![at, direction_word(*direction), &column.name], column));
         for (own, column) in returned.chain(params) {
             let name = row!["def", &routine.database, &routine.name];
-            rows.push([name, own, type_cells(column), row![word(routine.function)]].concat());
+            rows.extend([[name, own, type_cells(column), row![word(routine.function)]].concat()])?;
         }
     }
-    rows
+    Ok(rows)
 }
