@@ -29,6 +29,7 @@ pub(crate) mod stored;
 mod subquery;
 pub(crate) mod tree;
 pub(crate) mod view;
+mod virtuals;
 pub(crate) mod write;
 
 pub(crate) use literal::{number, param_kind};
@@ -115,6 +116,8 @@ pub struct Binder<'a, 'e> {
     first_rules: bool,
     /// The zone in which a TIMESTAMP becomes a local time.
     zone: Zone,
+    /// The VIRTUAL columns that follow that zone, of each table whose columns were named.
+    formulas: std::cell::RefCell<Vec<Arc<crate::expr::virtuals::Formulas>>>,
     /// The frames of the statement and of the subqueries that are being bound, innermost last.
     frames: Vec<Frame>,
     /// The names of the queries that are being bound, innermost last.
@@ -167,6 +170,7 @@ impl<'a, 'e> Binder<'a, 'e> {
     pub fn new(env: &'a mut Env<'e>, reach: Reach) -> Binder<'a, 'e> {
         Binder {
             zone: env.vars.zone().clone(),
+            formulas: Default::default(),
             env,
             needs: Needs::default(),
             annex: Annex::default(),

@@ -7,8 +7,9 @@
 
 pub(crate) mod equality;
 mod types;
+pub(crate) mod virtuals;
 
-pub use types::{Strength, Type};
+pub use types::{Rounding, Strength, Type};
 
 use crate::function::Call;
 use crate::function::cast::Target;
@@ -16,6 +17,7 @@ use crate::function::operators::{Arith, Bits, Comparison};
 use equality::Equality;
 use plait_store::{Collation, Datum, Members, Zone};
 use std::sync::Arc;
+use virtuals::LocalColumn;
 
 /// The number of a value in the row on which a statement works. Each column of each table has one, and so has each
 /// parameter, aggregate and other intermediate result. The number does not depend on the order of the joins.
@@ -40,6 +42,8 @@ pub enum Op {
     Xor,
     Not,
     Compare(Comparison, Collation),
+    /// Compares two floating-point numbers. They are equal if they differ by less than half a unit of this decimal place.
+    CompareAtScale(Comparison, u8),
     Arith(Arith),
     Bits(Bits),
     Negate,
@@ -69,6 +73,8 @@ pub enum Op {
     Cast(Target),
     /// Converts a TIMESTAMP, which is always in UTC, to a DATETIME in this zone.
     Zoned(Zone),
+    /// Computes a VIRTUAL column in the session's time zone. The operands are the stored values that it needs.
+    LocalColumn(Arc<LocalColumn>),
     Call(Call),
     /// `@name`, in a statement that may change it.
     Variable(Arc<str>),
@@ -102,6 +108,7 @@ impl Op {
             (Op::Arith(a), Op::Arith(b)) => a == b,
             (Op::Const(Datum::Int(a)), Op::Const(Datum::Int(b))) => a == b,
             (Op::Unsigned(_), Op::Unsigned(_)) | (Op::Zoned(_), Op::Zoned(_)) => true,
+            (Op::LocalColumn(a), Op::LocalColumn(b)) => a.at == b.at && Arc::ptr_eq(&a.formulas, &b.formulas),
             (Op::InList(_, a), Op::InList(_, b)) => a == b,
             (a, b) => {
                 std::mem::discriminant(a) == std::mem::discriminant(b) && format!("{a:?}") == format!("{b:?}")
@@ -134,7 +141,13 @@ impl Expr {
 
     /// A condition: true, false, or NULL if an operand can be NULL.
     pub fn test(op: Op, args: Vec<Expr>) -> Expr {
-        let total = matches!(op, Op::IsNull | Op::Is(_) | Op::Compare(Comparison::Same, _));
+        let total = matches!(
+            op,
+            Op::IsNull
+                | Op::Is(_)
+                | Op::Compare(Comparison::Same, _)
+                | Op::CompareAtScale(Comparison::Same, _)
+        );
         let nullable = !total && args.iter().any(|arg| arg.ty.nullable);
         Expr::new(op, args, Type { nullable, ..Type::truth() })
     }

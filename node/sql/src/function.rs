@@ -27,7 +27,7 @@ pub use choices::CURRENT_INSERT_ID;
 pub use dates::clock::FRACTIONAL_SECONDS;
 pub use dates::{STORED_SECONDS, UTC_NOW};
 pub use encodings::{LENIENT_FROM_BASE64, from_hex};
-pub use numbers::DECIMAL_DIV;
+pub use numbers::{DECIMAL_DIV, UNSIGNED_DIV};
 pub use operators::Arith;
 
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Form};

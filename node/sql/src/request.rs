@@ -64,6 +64,8 @@ pub enum Param {
     UInt(u64),
     /// The bits of a floating-point number.
     Double(u64),
+    /// The digits of a DECIMAL.
+    Decimal(String),
     Text(String),
     Bytes(Vec<u8>),
 }
@@ -76,6 +78,9 @@ impl From<Param> for Datum<'static> {
             Param::UInt(n) => Datum::unsigned(n),
             Param::Double(bits) if !f64::from_bits(bits).is_finite() => Datum::Null,
             Param::Double(bits) => Datum::Double(f64::from_bits(bits)),
+            Param::Decimal(digits) => {
+                plait_store::Decimal::parse(&digits).map_or_else(|| Datum::text(digits), Datum::Dec)
+            }
             Param::Text(text) => Datum::text(text),
             Param::Bytes(bytes) => Datum::Bytes(bytes.into()),
         }

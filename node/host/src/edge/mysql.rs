@@ -654,6 +654,7 @@ fn param(param: Param, charset: Charset) -> store::Param {
         Param::Int(n) => store::Param::Int(n),
         Param::UInt(n) => store::Param::UInt(n),
         Param::Double(n) => store::Param::Double(n.to_bits()),
+        Param::Decimal(digits) => store::Param::Decimal(digits),
         Param::Text(text) => store::Param::Text(text),
         Param::Bytes(bytes) => store::Param::Bytes(bytes),
     }

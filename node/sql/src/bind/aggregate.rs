@@ -7,9 +7,9 @@ use crate::bind::scope::Aliases;
 use crate::bind::tree::{Aggregate, Bound, Fold, Window, WindowCall, WindowFunction};
 use crate::bind::{Binder, refuse, unsupported};
 use crate::expr::{Expr, SortKey, Strength, Type};
-use crate::function::operators::Bits;
+use crate::function::operators::{Arith, Bits, negated};
 use crate::function::types::{BIGINT, UBIGINT, avg_scale, decimal, digits};
-use plait_store::{Collation, ColumnType, Error, Form};
+use plait_store::{Collation, ColumnType, Error, Form, Number};
 use sqlparser::ast::{
     self, FunctionArg, FunctionArgExpr, FunctionArgumentClause as Clause, FunctionArguments,
 };
@@ -163,6 +163,9 @@ impl Binder<'_, '_> {
         if matches!(fold, Fold::Count | Fold::Min | Fold::Max | Fold::Concat { .. }) {
             args = args.into_iter().map(instant).collect();
         }
+        if distinct && matches!(fold, Fold::Count | Fold::Sum | Fold::Avg) {
+            self.round_each(&mut args);
+        }
         if let Fold::Concat { .. } = fold {
             // As in MySQL, distinct values come in their order.
             let sorts = distinct && order.is_empty();
@@ -173,7 +176,7 @@ impl Binder<'_, '_> {
         }
         let mut ty = self.folded_type(&fold, &args)?;
         if matches!(fold, Fold::Sum | Fold::Avg) {
-            ty = self.scaled(ty, args.iter().map(|arg| &arg.ty), if fold == Fold::Avg { 4 } else { 0 });
+            ty = self.scaled(ty, args.iter().map(|arg| &arg.ty), (fold == Fold::Avg).then_some(Arith::Div));
         }
         Ok((Aggregate { fold, distinct, args, order }, ty))
     }
@@ -271,11 +274,14 @@ impl Binder<'_, '_> {
             let expr = self.expr(&key.expr)?;
             order.push(self.sort_key(expr, key)?);
         }
-        let (rows, start, end) = match &spec.window_frame {
-            None => (false, Bound::Unbounded, Bound::At(0.0)),
+        let (start, end) = match &spec.window_frame {
+            None => (Bound::Unbounded, Bound::Current),
             Some(frame) => self.window_frame(frame, &order)?,
         };
-        let calls = vec![WindowCall { column: self.column(), function, of, rows, start, end }];
+        if matches!(start, Bound::Range(_)) || matches!(end, Bound::Range(_)) {
+            order[0].expr = self.number(order[0].expr.take());
+        }
+        let calls = vec![WindowCall { column: self.column(), function, of, start, end }];
         Ok((Window { partition, order, calls }, ty))
     }
 
@@ -349,11 +355,7 @@ impl Binder<'_, '_> {
         Ok(ast::WindowSpec { partition_by: base.partition_by, ..spec })
     }
 
-    fn window_frame(
-        &mut self,
-        frame: &ast::WindowFrame,
-        order: &[SortKey],
-    ) -> Result<(bool, Bound, Bound), Error> {
+    fn window_frame(&mut self, frame: &ast::WindowFrame, order: &[SortKey]) -> Result<(Bound, Bound), Error> {
         use ast::WindowFrameBound::{CurrentRow, Following, Preceding};
         let rows = match frame.units {
             ast::WindowFrameUnits::Rows => true,
@@ -369,11 +371,11 @@ impl Binder<'_, '_> {
             );
         }
         let mut bound = |bound: &ast::WindowFrameBound| {
-            let (tree, sign) = match bound {
-                CurrentRow => return Ok(Bound::At(0.0)),
+            let (tree, precedes) = match bound {
+                CurrentRow => return Ok(if rows { Bound::Rows(0) } else { Bound::Current }),
                 Preceding(None) | Following(None) => return Ok(Bound::Unbounded),
-                Preceding(Some(tree)) => (tree, -1.0),
-                Following(Some(tree)) => (tree, 1.0),
+                Preceding(Some(tree)) => (tree, true),
+                Following(Some(tree)) => (tree, false),
             };
             if !rows
                 && (matches!(**tree, ast::Expr::Interval(_))
@@ -382,15 +384,24 @@ impl Binder<'_, '_> {
                 return unsupported("RANGE with a distance, unless the window is ordered by one number");
             }
             let distance = self.expr(tree)?;
-            let distance =
-                self.literal_value(&distance).and_then(|datum| datum.to_number()).map(|(n, _)| n.to_f64());
-            match distance.filter(|n| *n >= 0.0 && (!rows || n.fract() == 0.0)) {
-                Some(distance) => Ok(Bound::At(sign * distance)),
+            let distance = self.literal_value(&distance).and_then(|datum| Some(datum.to_number()?.0));
+            let is_valid = |n: &Number| n.to_f64() >= 0.0 && (!rows || n.to_f64().fract() == 0.0);
+            match distance.filter(is_valid) {
+                Some(distance) => Ok(frame_bound(distance, rows, precedes)),
                 None => {
                     refuse(3586, "HY000", "A frame's start or end is negative, NULL or not a whole number.")
                 }
             }
         };
-        Ok((rows, bound(&frame.start_bound)?, bound(end)?))
+        Ok((bound(&frame.start_bound)?, bound(end)?))
     }
+}
+
+/// The end of a frame at a distance that is not negative.
+fn frame_bound(distance: Number, rows: bool, precedes: bool) -> Bound {
+    if rows {
+        let count = distance.to_i64().unwrap_or(i64::MAX);
+        return Bound::Rows(if precedes { -count } else { count });
+    }
+    Bound::Range(if precedes { negated(distance) } else { distance })
 }

@@ -2,6 +2,7 @@
 
 use crate::bind::coerce::widest;
 use crate::bind::compare::{sequence, shared};
+use crate::bind::scaled::with_places;
 use crate::bind::scope::Values;
 use crate::bind::tree::{Search, Table};
 use crate::bind::{Binder, Reach, parts, refuse, unsupported};
@@ -201,6 +202,10 @@ impl Binder<'_, '_> {
                 let ty = widest(args.iter().map(|arg| &arg.ty), &name)?;
                 if !ty.is_text() && !ty.is_bytes() {
                     self.unite(args.iter_mut().collect(), &name)?;
+                } else if self.is_query() {
+                    for arg in args.iter_mut().filter(|arg| arg.ty.is_float()) {
+                        *arg = self.number(arg.take());
+                    }
                 }
             }
         }
@@ -229,7 +234,9 @@ impl Binder<'_, '_> {
             ("LEAST" | "GREATEST", _) if !ty.is_number() && args.iter().any(|arg| arg.ty.is_number()) => {
                 Type::of(ColumnType::Double)
             }
-            ("LEAST" | "GREATEST" | "ABS" | "MOD", _) => self.scaled(ty, &written, 0),
+            ("LEAST" | "GREATEST" | "ABS" | "MOD", _) => self.scaled(ty, &written, None),
+            ("ROUND" | "TRUNCATE", [_]) => with_places(ty, 0),
+            ("ROUND" | "TRUNCATE", [_, Some(Datum::Int(places))]) => with_places(ty, *places),
             ("CEIL" | "CEILING" | "FLOOR", [Some(Datum::Dec(n))]) if n.to_f64().abs() < 1e8 => {
                 Type::of(ColumnType::Int { bits: 32 })
             }

@@ -189,6 +189,11 @@ impl Binder<'_, '_> {
             {
                 self.converted(expr, Target::Widened)
             }
+            _ if expr.ty.kind == ColumnType::Float && self.is_query() => {
+                let form = expr.ty.form;
+                let widened = self.converted(expr, Target::Widened);
+                Expr { ty: Type { form, ..widened.ty }, ..widened }
+            }
             _ => expr,
         }
     }
@@ -239,7 +244,9 @@ impl Binder<'_, '_> {
         {
             self.convert(&mut expr, Target::Bytes { bytes_max: None });
         }
-        if crate::function::types::is_number(kind) { self.number(expr) } else { instant(expr) }
+        // ALTER converts with this code, so a FLOAT(m,d) must go on giving its decimal digits.
+        let is_scaled = matches!(expr.ty.form, Form::Scaled { .. });
+        if crate::function::types::is_number(kind) && !is_scaled { self.number(expr) } else { instant(expr) }
     }
 
     /// Gives a TIME today's date, if the type `wanted` has a date.
@@ -278,8 +285,13 @@ impl Binder<'_, '_> {
     pub(super) fn unite(&self, mut values: Vec<&mut Expr>, operation: &str) -> Result<Type, Error> {
         self.align_instants(&mut values);
         let ty = widest(values.iter().map(|value| &value.ty), operation)?;
-        let ty = self.scaled(ty, values.iter().map(|value| &value.ty), 0);
-        values.iter_mut().for_each(|value| self.widen(value, &ty));
+        let ty = self.scaled(ty, values.iter().map(|value| &value.ty), None);
+        for value in &mut values {
+            if value.ty.is_float() && !ty.is_number() && self.is_query() {
+                **value = self.as_shown(value.take());
+            }
+            self.widen(value, &ty);
+        }
         let collation = self.env.vars.connection_collation();
         let texts = values.iter().any(|value| value.ty.is_text() && value.ty.strength < Strength::Number);
         Ok(Type { members: None, ..if texts { ty } else { ty.collated(collation, Strength::Number) } })

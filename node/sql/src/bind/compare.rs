@@ -10,11 +10,12 @@ use crate::bind::coerce::has_date;
 use crate::bind::rows::{same_shape, width_of};
 use crate::bind::{Binder, Reach};
 use crate::expr::equality::Equality;
-use crate::expr::{Expr, Op, Type};
+use crate::expr::{Expr, Op, Rounding, Type};
 use crate::function::Yielded;
 use crate::function::cast::Target;
 use crate::function::operators::Comparison;
-use plait_store::{Collation, Datum, Error, Form, is_moment};
+use crate::function::types::{BIGINT, UBIGINT};
+use plait_store::{Collation, ColumnType, Datum, Error, Form, is_moment};
 use sqlparser::ast::Expr as Ast;
 use std::collections::BTreeMap;
 
@@ -121,8 +122,46 @@ impl Binder<'_, '_> {
     pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
         let mut sides = vec![left, right];
         let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
-        self.round_to_scale(&mut sides)?;
-        Ok(Expr::test(Op::Compare(how, collation), sides))
+        Ok(self.comparison(how, sides, collation))
+    }
+
+    /// Compares two values that are [alike](Binder::alike).
+    fn comparison(&self, how: Comparison, mut sides: Vec<Expr>, collation: Collation) -> Expr {
+        // Two values with more digits than their scale can be equal, and yet be rounded apart.
+        let has_more_digits = sides.iter().all(|side| side.ty.rounding == Rounding::MoreDigits);
+        if let Some(scale) = self.compared_scale(&sides).filter(|_| has_more_digits) {
+            return Expr::test(Op::CompareAtScale(how, scale), sides);
+        }
+
+        self.snap_to_scale(&mut sides);
+        self.keep_digits(&mut sides);
+        Expr::test(Op::Compare(how, collation), sides)
+    }
+
+    /// Keeps the digits of an exact number from being lost where it is compared with a double.
+    fn keep_digits(&self, parts: &mut [Expr]) {
+        if !self.is_query() || !parts.iter().any(|part| part.ty.is_float()) {
+            return;
+        }
+
+        // A double can't tell large integers apart, so a constant is converted to the type of a BIGINT column.
+        let frame = self.frames.last().expect("the statement has a frame");
+        let is_bigint = |part: &&Expr| {
+            matches!(part.ty.kind, BIGINT | UBIGINT) && part.as_column().is_some() && !frame.is_constant(part)
+        };
+        let bigint =
+            parts.iter().find(is_bigint).map(|part| Target::Whole { unsigned: part.ty.kind == UBIGINT });
+
+        for part in parts {
+            match (part.ty.kind, bigint) {
+                (ColumnType::Double, Some(target)) if frame.is_constant(part) => self.convert(part, target),
+                // A quotient enters with the digits that it does not show.
+                (ColumnType::Decimal { .. }, _) if !part.args.is_empty() => {
+                    self.convert(part, Target::Double)
+                }
+                _ => {}
+            }
+        }
     }
 
     /// Converts values to JSON, if one of them is JSON. Returns whether one is.
@@ -215,12 +254,16 @@ impl Binder<'_, '_> {
     /// Tests whether the first of these values equals one of the others. All have one basis.
     fn among(&mut self, mut parts: Vec<Expr>) -> Result<Expr, Error> {
         let collation = self.alike(&mut parts, " IN ")?;
+        // As in MySQL, a list of one value is an equality. A longer list compares all bits of floating-point numbers.
+        if parts.len() == 2 {
+            return Ok(self.comparison(Comparison::Eq, parts, collation));
+        }
+
         let frame = self.frames.last().expect("the statement has a frame");
         let hashed = parts.len() > HASHED_MIN
             && self.reach >= Reach::Session
             && parts[1..].iter().all(|item| frame.is_constant(item));
         let op = match parts[1..].iter().find(|item| !item.ty.is_null()) {
-            _ if parts.len() == 2 => Op::Compare(Comparison::Eq, collation),
             Some(item) if hashed => {
                 self.annex.lists += 1;
                 Op::InList(self.annex.lists - 1, Equality::of(&parts[0].ty, &item.ty, collation))
@@ -239,6 +282,7 @@ impl Binder<'_, '_> {
         {
             parts[0] = self.cast(parts[0].take(), Target::Double)?;
         }
+        self.keep_digits(&mut parts);
         Ok(Expr::test(Op::Between(collation), parts).negated(not))
     }
 }

@@ -160,7 +160,7 @@ impl Binder<'_, '_> {
         Ok(match op {
             UnaryOperator::Not => Expr::test(Op::Not, vec![inner]),
             UnaryOperator::Minus => {
-                let ty = self.scaled(of(of_negate(inner.ty.kind)), [&inner.ty], 0);
+                let ty = self.scaled(of(of_negate(inner.ty.kind)), [&inner.ty], None);
                 // The type of a negative number depends on its size.
                 match self.folded(Expr::new(Op::Negate, vec![inner], ty)) {
                     Expr { op: Op::Const(datum), .. } => Expr::constant(datum),
@@ -291,6 +291,9 @@ impl Binder<'_, '_> {
             return self.library_call(&crate::function::DECIMAL_DIV, vec![left, right]);
         }
         let mut kind = how.map_or(UBIGINT, |how| of_arith(how, left.ty.kind, right.ty.kind));
+        if how == Some(Arith::Whole) && kind == UBIGINT && self.is_query() {
+            return self.library_call(&crate::function::UNSIGNED_DIV, vec![left, right]);
+        }
         if how == Some(Arith::Sub)
             && kind == UBIGINT
             && self.env.vars.mode().has(SqlMode::NO_UNSIGNED_SUBTRACTION)
@@ -302,7 +305,7 @@ impl Binder<'_, '_> {
         }
         let divides = matches!(how, Some(Arith::Div | Arith::Whole | Arith::Rem));
         let ty = Type { nullable: divides || left.ty.nullable || right.ty.nullable, ..Type::of(kind) };
-        let ty = self.scaled(ty, [&left.ty, &right.ty], if how == Some(Arith::Div) { 4 } else { 0 });
+        let ty = self.scaled(ty, [&left.ty, &right.ty], how);
         let made = Expr::new(op, vec![left, right], ty.clone());
         if kind != UBIGINT || divides || how.is_none() {
             return Ok(self.folded(made));

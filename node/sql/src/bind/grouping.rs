@@ -24,7 +24,7 @@ impl Binder<'_, '_> {
         if keys.iter().any(|key| key.any(&mut |part| part.as_column().is_some_and(is_aggregate))) {
             return refuse(1056, "42000", "Can't group on an aggregate");
         }
-        let keys: Vec<_> = keys.into_iter().map(|key| (self.column(), key)).collect();
+        let mut keys: Vec<_> = keys.into_iter().map(|key| (self.column(), key)).collect();
         let may_be_empty = keys.is_empty() || rollup;
         for item in
             block.items.iter_mut().filter(|item| may_be_empty && !item.as_column().is_some_and(is_aggregate))
@@ -56,6 +56,11 @@ impl Binder<'_, '_> {
 
         if self.env.vars.mode().has(SqlMode::ONLY_FULL_GROUP_BY) {
             self.refuse_strays(block, &keys)?;
+        }
+
+        // For ROLLUP, MariaDB sorts the rows by all bits of their keys.
+        if !rollup {
+            self.round_each(keys.iter_mut().map(|(_, key)| key));
         }
         block.grouping = Some(Grouping { keys, aggregates, rollup: rollup.then(|| self.column()) });
         Ok(())

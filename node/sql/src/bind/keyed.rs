@@ -7,7 +7,9 @@ use crate::bind::scope::Values;
 use crate::bind::stored::computed;
 use crate::bind::{Binder, Reach};
 use crate::expr::{ColumnId, Expr, Op, Type};
+use crate::function::UNSIGNED_DIV;
 use crate::function::cast::Target;
+use crate::function::operators::Arith;
 use plait_store::{ColumnType, Error};
 
 /// The expression of a hidden column, and the ids of that column and of its table's first.
@@ -83,6 +85,7 @@ impl Binder<'_, '_> {
             (Op::Call(a), Op::Call(b)) => {
                 (a.function, a.collation) == (b.function, b.collation) && !a.function.stable
             }
+            (Op::Call(call), Op::Arith(Arith::Whole)) => std::ptr::eq(call.function, &UNSIGNED_DIV),
             (a, b) => a.same(b),
         };
         same && expr.args.len() == stored.args.len()

@@ -4,6 +4,7 @@
 //! is used.
 
 use crate::bind::coerce::widest;
+use crate::bind::scaled::as_stored;
 use crate::bind::scope::{Names, Offer, Values, same_name};
 use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
@@ -259,10 +260,13 @@ impl Binder<'_, '_> {
             let mut items: Vec<_> = parts.iter_mut().map(|part| &mut part.block.items[at]).collect();
             self.align_instants(&mut items);
             let ty = widest(items.iter().map(|item| &item.ty), "UNION")?;
-            let ty = self.scaled(ty, items.iter().map(|item| &item.ty), 0);
-            items.into_iter().for_each(|item| self.widen(item, &ty));
+            let ty = self.scaled(ty, items.iter().map(|item| &item.ty), None);
+            for item in items {
+                self.widen(item, &ty);
+                self.round_to_scale(item, &ty);
+            }
             heads.push(ty.head(parts[0].heads[at].name.clone()));
-            types.push(ty);
+            types.push(as_stored(ty));
         }
         let mut sets = parts.into_iter().map(|part| Set::Block(Box::new(part.block)));
         let first = sets.next().expect("there is a first query");
@@ -387,7 +391,10 @@ impl Binder<'_, '_> {
             if block.items.len() != types.len() {
                 return other_width();
             }
-            block.items.iter_mut().zip(&types).for_each(|(item, ty)| self.widen(item, ty));
+            for (item, ty) in block.items.iter_mut().zip(&types) {
+                self.widen(item, ty);
+                self.round_to_scale(item, ty);
+            }
             let recurs = step
                 .is_some_and(|step| matches!(&step.means, Means::Previous { uses, .. } if uses.get() > 0));
             if recurs

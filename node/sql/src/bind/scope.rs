@@ -192,7 +192,7 @@ impl Binder<'_, '_> {
     pub(super) fn offered(&self, offer: &Offer, column: usize) -> Expr {
         let mut expr = match &offer.values {
             Values::Stored(info, first) => self
-                .in_local_time(&info.def, *first, column)
+                .in_local_time(info, *first, column)
                 .unwrap_or_else(|| Expr::column(first + column, Type::of_head(&info.heads[column]))),
             Values::Derived(_, exprs) => exprs[column].clone(),
         };

@@ -122,6 +122,9 @@ impl Binder<'_, '_> {
             }
             binder.scope().may_window = true;
             binder.finish(&mut block, tail, rollup)?;
+            if block.distinct {
+                binder.round_each(&mut block.items);
+            }
             heads.iter_mut().zip(&block.items).for_each(|(head, item)| head.not_null = !item.ty.nullable);
             Ok(heads)
         })?;

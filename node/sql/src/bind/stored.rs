@@ -5,7 +5,7 @@ use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::tree::Table;
 use crate::bind::{Binder, Reach, refuse};
 use crate::expr::{Expr, Op, Type};
-use crate::function::{Checks, Target as Cast};
+use crate::function::Checks;
 use crate::parse::complete::{self, Findings};
 use crate::parse::name::TableRef;
 use crate::parse::rows::stored_expr;
@@ -16,7 +16,7 @@ use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_base::{Now, Slot};
 use plait_store::check::Condition;
-use plait_store::{Check, Collation, ColumnHead, ColumnType, Datum, Error, Event, TableDef, Value, Zone};
+use plait_store::{Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value, Zone};
 use sqlparser::ast::Expr as Ast;
 use std::sync::Arc;
 
@@ -37,35 +37,6 @@ impl Binder<'_, '_> {
     /// values, so they must keep the results that they have always had.
     pub(super) fn is_query(&self) -> bool {
         self.reach > Reach::Clock
-    }
-
-    /// Computes a virtual column again, if its value depends on the session's time zone. It is stored as in UTC. The
-    /// table's columns begin at `first`.
-    pub(super) fn in_local_time(&self, def: &TableDef, first: usize, at: usize) -> Option<Expr> {
-        let column = def.columns.get(at).filter(|_| !self.zone.is_utc())?;
-        let generated = column.generated.as_ref().filter(|generated| !generated.stored)?;
-        let target = match column.kind {
-            ColumnType::Timestamp { .. } => return None,
-            _ if column.members.is_some() => return None,
-            ColumnType::Text { .. } => Cast::Text { chars_max: None, charset: None },
-            ColumnType::Bytes { .. } => Cast::Bytes { bytes_max: None },
-            ColumnType::Int { .. } | ColumnType::UInt { .. } => Cast::Signed,
-            ColumnType::Decimal { digits, scale } => Cast::Decimal { digits, scale },
-            ColumnType::Double | ColumnType::Float => Cast::Double,
-            kind => Cast::Moment(kind),
-        };
-
-        let mut local = default(def, at, &generated.text, &self.zone).ok()?;
-        if !local.any(&mut |part| matches!(part.op, Op::Zoned(_))) {
-            return None;
-        }
-        local.replace(&mut |part| Some(Expr::column(first + part.as_column()?, part.ty.clone())));
-        self.convert(&mut local, target);
-
-        // The row that an outer join adds stays NULL.
-        let ty = Type { nullable: true, ..Type::of_column(column) };
-        let is_null = Expr::test(Op::IsNull, vec![Expr::column(first + at, ty.clone())]);
-        Some(Expr::new(Op::Case(None), vec![is_null, Expr::null(), local], ty))
     }
 
     /// Binds what a table needs for being written.
@@ -211,6 +182,13 @@ fn heads(def: &TableDef) -> Vec<ColumnHead> {
 pub fn computed(def: &TableDef, at: usize, text: &str, reach: Reach) -> Result<Expr, Error> {
     let clause = if reach == Reach::Row { "GENERATED ALWAYS AS" } else { "DEFAULT" };
     bound(def, text, (reach, clause), &Zone::default(), |binder, expr| {
+        binder.assignable(expr, def.columns[at].kind)
+    })
+}
+
+/// Binds the definition of the generated column `at` for a reader in this zone.
+pub(super) fn computed_in(def: &TableDef, at: usize, text: &str, zone: &Zone) -> Result<Expr, Error> {
+    bound(def, text, (Reach::Row, "GENERATED ALWAYS AS"), zone, |binder, expr| {
         binder.assignable(expr, def.columns[at].kind)
     })
 }

@@ -183,6 +183,7 @@ impl Binder<'_, '_> {
         for (sought, item) in sought.iter_mut().zip(&mut block.items) {
             let mut pair = [sought.take(), item.take()];
             let collation = self.alike(&mut pair, "=")?;
+            self.snap_to_scale(&mut pair);
             equalities.push(Equality::of(&pair[0].ty, &pair[1].ty, collation));
             [*sought, *item] = pair;
         }

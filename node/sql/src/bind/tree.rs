@@ -200,8 +200,6 @@ pub struct WindowCall {
     pub function: WindowFunction,
     /// The arguments, and for an aggregate what it does with them.
     pub of: Aggregate,
-    /// True if the bounds count rows; otherwise they are distances between values of ORDER BY.
-    pub rows: bool,
     pub start: Bound,
     pub end: Bound,
 }
@@ -223,11 +221,15 @@ pub enum WindowFunction {
 }
 
 /// One end of a window's frame.
-#[derive(Debug, Clone, Copy, PartialEq)]
+#[derive(Debug, Clone, Copy)]
 pub enum Bound {
     Unbounded,
-    /// The distance from the current row; negative for PRECEDING.
-    At(f64),
+    /// The current row, or for RANGE its peers.
+    Current,
+    /// The number of rows from the current one; negative for PRECEDING.
+    Rows(i64),
+    /// The distance from the current row's value; negative for PRECEDING.
+    Range(plait_store::Number),
 }
 
 /// A query inside an expression. It has a frame of its own.

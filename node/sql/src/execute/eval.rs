@@ -4,10 +4,12 @@
 //! a stack frame of [`Expr::eval`], so that function stays small and only calls others.
 
 use crate::execute::Stop;
+use crate::expr::virtuals::LocalColumn;
 use crate::expr::{Expr, Op};
 use crate::function::cast::cast;
 use crate::function::like::like;
 use crate::function::operators::{Arith, Comparison, arith, bits, compare, invert, negate};
+use crate::function::reals::are_near;
 use crate::function::{Call, Checks, letters, out_of_range};
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Members, Value};
 use std::cmp::Ordering;
@@ -74,7 +76,12 @@ impl Expr {
         match &self.op {
             Op::And => fold(args, false, row, s),
             Op::Or => fold(args, true, row, s),
-            Op::Xor | Op::Compare(..) | Op::Arith(_) | Op::Bits(_) | Op::Like(..) => binary(self, row, s),
+            Op::Xor
+            | Op::Compare(..)
+            | Op::CompareAtScale(..)
+            | Op::Arith(_)
+            | Op::Bits(_)
+            | Op::Like(..) => binary(self, row, s),
             Op::In(collation) => is_in(args, *collation, row, s),
             Op::Between(collation) => between(args, *collation, row, s),
             Op::Case(collation) => case(args, *collation, row, s),
@@ -83,6 +90,7 @@ impl Expr {
             Op::Earlier(at) => Ok(s.checks().earlier.borrow()[*at].clone()),
             Op::FirstRules => by_first_rules(&args[0], row, s),
             Op::Unsigned(shown) => unsigned(shown, &args[0], row, s),
+            Op::LocalColumn(column) => local_column(column, args, row, s),
             Op::Call(call) if call.function.pure => called(call, args, row, s),
             Op::Call(_)
             | Op::Variable(_)
@@ -180,6 +188,16 @@ fn unsigned<'a, S: Surroundings>(shown: &str, sum: &'a Expr, row: &'a [Value], s
     Err(out_of_range("BIGINT UNSIGNED", &shown).into())
 }
 
+fn local_column<'a, S: Surroundings>(
+    column: &LocalColumn,
+    args: &'a [Expr],
+    row: &'a [Value],
+    s: &mut S,
+) -> Evaluated<'a> {
+    let stored = values(args, row, s)?;
+    Ok(column.value(stored, s.checks())?)
+}
+
 /// The number of an ENUM's member, counted from 1, or the bits of a SET's members.
 fn member<'a>(members: &Members, text: &str) -> Datum<'a> {
     let place = |name: &str| members.names.iter().position(|member| member == name);
@@ -234,6 +252,12 @@ fn of_pair(expr: &Expr, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<'
     match expr.op {
         Op::Xor => Ok(truth(checks.truth(a)?.zip(checks.truth(b)?).map(|(a, b)| a != b))),
         Op::Compare(how, collation) => compare(how, a, b, collation, checks),
+        Op::CompareAtScale(how, scale) => match (a, b) {
+            (Datum::Double(a), Datum::Double(b)) if are_near(*a, *b, scale) => {
+                Ok(Datum::truth(how.holds(Ordering::Equal)))
+            }
+            _ => compare(how, a, b, Collation::default(), checks),
+        },
         // The result of unsigned operands may exceed a signed integer.
         Op::Arith(how) => arith(how, a, b, checks).or_else(|error| match (a, expr.ty.kind) {
             (Datum::Int(a), ColumnType::UInt { .. }) => arith(how, &Datum::Dec((*a).into()), b, checks),

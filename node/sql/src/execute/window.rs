@@ -5,8 +5,9 @@ use crate::execute::held::{Kept, Packed};
 use crate::execute::sort::push_keys;
 use crate::execute::tally::Tally;
 use crate::execute::{Cursor, Cx, Operator, Stop};
+use crate::function::operators::negated;
 use crate::plan::tree;
-use plait_store::{Datum, Value};
+use plait_store::{Datum, Error, Number, Value};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -16,8 +17,10 @@ pub struct Window {
     rows: Packed,
     /// For each row, the number of its peers: the rows that ORDER BY does not tell apart.
     peers: Vec<u32>,
-    /// The first row of each set of peers, and its value if the window is ordered by a number.
-    starts: Vec<(usize, Option<f64>)>,
+    /// The first row of each set of peers.
+    starts: Vec<usize>,
+    /// The value of each set of peers, if a frame has a RANGE with a distance.
+    numbers: Option<Numbers>,
     /// The keys of the partition, and of the last row's order.
     keys: [Vec<u8>; 2],
     /// The first row of the next partition, which has ended this one.
@@ -32,11 +35,58 @@ pub struct Window {
     kept: Kept,
 }
 
+/// The numbers by which a partition is ordered. They are negated if the order is descending, so they always ascend.
+struct Numbers {
+    /// `None` stands for NULL.
+    all: Vec<Option<Number>>,
+    descending: bool,
+    kept: Kept,
+}
+
+impl Numbers {
+    fn push(&mut self, datum: &Datum) -> Result<(), Error> {
+        let number = datum.shown().to_number().map(|(n, _)| if self.descending { negated(n) } else { n });
+        self.all.push(number);
+        self.kept.bytes(size_of_val(&number))
+    }
+
+    /// The position of the first number that reaches `from + distance`, or with `beyond` exceeds it.
+    fn first_at(&self, from: Number, distance: Number, beyond: bool) -> usize {
+        let edge = Datum::from(shifted(from, distance));
+        self.all.partition_point(|other| match other.and_then(|other| Datum::from(other).compare(&edge)) {
+            Some((order, _)) => order.is_lt() || beyond && order.is_eq(),
+            // NULL comes first in an ascending order, and last in a descending one.
+            None => !self.descending,
+        })
+    }
+}
+
+/// The sum of two numbers. It is exact unless one is a floating-point number, and it never fails.
+fn shifted(from: Number, distance: Number) -> Number {
+    if let (Number::Int(a), Number::Int(b)) = (from, distance)
+        && let Some(sum) = a.checked_add(b)
+    {
+        return Number::Int(sum);
+    }
+
+    let exact = from.to_decimal().zip(distance.to_decimal()).and_then(|(a, b)| a.add(b));
+    exact.map_or_else(|| Number::Double(from.to_f64() + distance.to_f64()), Number::Dec)
+}
+
 impl Window {
     pub fn new(plan: Arc<tree::Windowed>, input: Cursor, cx: &Cx<'_, '_>) -> Window {
         let (peers, starts, keys, values, tallies) = Default::default();
         let (rows, kept) = (Packed::new(cx), cx.kept());
+
+        let mut bounds = plan.window.calls.iter().flat_map(|call| [call.start, call.end]);
+        let numbers = bounds.any(|bound| matches!(bound, Bound::Range(_))).then(|| Numbers {
+            all: Vec::new(),
+            descending: plan.window.order[0].descending,
+            kept: cx.kept(),
+        });
+
         Window {
+            numbers,
             plan,
             input,
             rows,
@@ -56,6 +106,10 @@ impl Window {
         self.rows.clear();
         self.peers.clear();
         self.starts.clear();
+        if let Some(numbers) = &mut self.numbers {
+            numbers.all.clear();
+            numbers.kept.clear();
+        }
         self.kept.clear();
         self.at = None;
     }
@@ -76,12 +130,10 @@ impl Window {
                 break self.ahead = Some(plan.columns.iter().map(|id| row[*id].clone()).collect());
             }
             if self.peers.is_empty() || keys[1] != self.keys[1] {
-                let number =
-                    plan.window.order.first().filter(|key| key.expr.ty.is_number()).and_then(|key| {
-                        let number = Datum::of(&row[key.expr.as_column()?]).to_number()?.0.to_f64();
-                        Some(if key.descending { -number } else { number })
-                    });
-                self.starts.push((self.peers.len(), number));
+                self.starts.push(self.peers.len());
+                if let Some(numbers) = &mut self.numbers {
+                    numbers.push(&plan.window.order[0].expr.pure(row, cx.checks)?)?;
+                }
             }
             self.peers.push(self.starts.len() as u32 - 1);
             std::mem::swap(&mut self.keys, &mut keys);
@@ -94,36 +146,23 @@ impl Window {
 
     /// The first row of the set of peers with this number, or the end of the partition.
     fn start_of(&self, peers: usize) -> usize {
-        self.starts.get(peers).map_or(self.peers.len(), |(start, _)| *start)
+        self.starts.get(peers).copied().unwrap_or(self.peers.len())
     }
 
     /// The rows that a call looks at for the row `at`.
     fn frame(&self, call: &WindowCall, at: usize) -> Range<usize> {
         let (all, own) = (self.peers.len(), self.peers[at] as usize);
-        let place = |bound: Bound, end: bool| match (bound, self.starts[own].1) {
-            (Bound::Unbounded, _) => {
-                if end {
-                    all
-                } else {
-                    0
-                }
+        let number = self.numbers.as_ref().and_then(|numbers| Some((numbers, numbers.all[own]?)));
+        let place = |bound: Bound, end: bool| match (bound, number) {
+            (Bound::Unbounded, _) if end => all,
+            (Bound::Unbounded, _) => 0,
+            (Bound::Rows(count), _) => {
+                (at as i64 + i64::from(end)).saturating_add(count).clamp(0, all as i64) as usize
             }
-            (Bound::At(distance), _) if call.rows => {
-                ((at as f64 + distance + f64::from(end)) as usize).min(all)
+            (Bound::Range(distance), Some((numbers, from))) => {
+                self.start_of(numbers.first_at(from, distance, end))
             }
-            (Bound::At(distance), Some(value)) if distance != 0.0 => {
-                // NULL comes first in an ascending order, and last in a descending one.
-                let null =
-                    if self.plan.window.order[0].descending { f64::INFINITY } else { f64::NEG_INFINITY };
-                // Decimals are not exact as doubles, so 0.7 + 0.1 must still reach 0.8.
-                let (edge, slack) = (
-                    value + distance,
-                    value.abs().max(distance.abs()) * f64::EPSILON * distance.fract().abs().ceil() * 2.0,
-                );
-                let before = |other: f64| if end { other <= edge + slack } else { other < edge - slack };
-                self.start_of(self.starts.partition_point(|(_, other)| before(other.unwrap_or(null))))
-            }
-            (Bound::At(_), _) => self.start_of(own + usize::from(end)),
+            (Bound::Range(_) | Bound::Current, _) => self.start_of(own + usize::from(end)),
         };
         let start = place(call.start, false);
         start..place(call.end, true).max(start)

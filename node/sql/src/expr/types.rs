@@ -18,6 +18,20 @@ pub struct Type {
     pub members: Option<Arc<Members>>,
     /// The width to which ZEROFILL pads the value as a text; 0 if it does not.
     pub zeros: u8,
+    pub rounding: Rounding,
+}
+
+/// How far a floating-point number with a fixed scale can be from the value that a column would store for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Rounding {
+    /// It is that value.
+    Stored,
+    /// It differs only by the errors of floating point, as a sum does. All other types count as this.
+    LastBits,
+    /// It can have more digits than it shows, as a quotient does.
+    MoreDigits,
+    /// It has no fixed scale, but ROUND or TRUNCATE has left it so many digits after the point.
+    Places(u8),
 }
 
 /// How firmly a value holds to its collation, firmest first. MySQL calls this coercibility.
@@ -41,7 +55,17 @@ impl Type {
         let strength =
             if matches!(kind, ColumnType::Bytes { .. }) { Strength::Literal } else { Strength::Number };
         let collation = Collation::of(kind, Collation::default());
-        Type { kind, form: Form::Plain, collation, strength, nullable: true, members: None, zeros: 0 }
+        let rounding = Rounding::LastBits;
+        Type {
+            kind,
+            form: Form::Plain,
+            collation,
+            strength,
+            nullable: true,
+            members: None,
+            zeros: 0,
+            rounding,
+        }
     }
 
     /// The type of a condition.
@@ -58,7 +82,9 @@ impl Type {
     }
 
     pub fn of_head(head: &ColumnHead) -> Type {
+        let is_rounded = matches!((head.kind, head.form), (ColumnType::Double, Form::Scaled { .. }));
         let ty = Type {
+            rounding: if is_rounded { Rounding::Stored } else { Rounding::LastBits },
             form: head.form,
             nullable: !head.not_null,
             members: head.members.clone(),
@@ -113,6 +139,10 @@ impl Type {
 
     pub fn is_integer(&self) -> bool {
         matches!(self.kind, ColumnType::Int { .. } | ColumnType::UInt { .. })
+    }
+
+    pub fn is_float(&self) -> bool {
+        matches!(self.kind, ColumnType::Double | ColumnType::Float)
     }
 
     /// Describes a result column of this type.

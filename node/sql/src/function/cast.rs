@@ -2,7 +2,7 @@
 
 use super::operators::word;
 use super::{Checks, Evaluated, TEXT_BYTES_MAX, Yielded, dates, json, or_null, reals, too_long, truncated};
-use plait_store::convert::shortest_float;
+use plait_store::convert::{round_fraction, shortest_float};
 use plait_store::value::datum::leading_decimal;
 use plait_store::{Charset, ColumnType, DIGITS_MAX, Datum, Decimal, Fit, Form, Moment, Number, Time};
 use std::borrow::Cow;
@@ -30,6 +30,14 @@ pub enum Target {
     Float,
     /// A FLOAT as the double with the same bits: 1.1 becomes 1.100000023841858.
     Widened,
+    /// A number as a DOUBLE with this scale stores it.
+    Rounded(u8),
+    /// A number as a comparison at this scale sees it; see [`reals::snapped`].
+    Snapped(u8),
+    /// A double as an integer, if it is one that a BIGINT can hold. Any other double stays as it is.
+    Whole {
+        unsigned: bool,
+    },
     Year,
     Json,
     /// A value of this type as JSON. A text becomes a string, and is not parsed.
@@ -77,6 +85,13 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
         },
         Target::Double => Datum::Double(or_null!(checks.number(datum)?).to_f64()),
         Target::Widened => Datum::Double((or_null!(checks.number(datum)?).to_f64() as f32).into()),
+        Target::Rounded(scale) => {
+            Datum::Double(round_fraction(or_null!(checks.number(datum)?).to_f64(), scale))
+        }
+        Target::Snapped(scale) => {
+            Datum::Double(reals::snapped(or_null!(checks.number(datum)?).to_f64(), scale))
+        }
+        Target::Whole { unsigned } => whole(unsigned, datum),
         Target::Float => {
             let n = or_null!(checks.number(datum)?).to_f64() as f32;
             Datum::Double(shortest_float(n.clamp(f32::MIN, f32::MAX)))
@@ -122,6 +137,16 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
         Target::JsonValue(of) => Datum::text(json::quoted(datum, of.kind, of.form)?),
         Target::JsonScalar => json::scalar(datum, checks)?,
     })
+}
+
+fn whole<'a>(unsigned: bool, datum: &Datum<'a>) -> Datum<'a> {
+    let integer = match datum {
+        Datum::Double(n) if n.fract() != 0.0 => None,
+        Datum::Double(n) if unsigned => u64::try_from(*n as i128).ok().map(Datum::unsigned),
+        Datum::Double(n) => i64::try_from(*n as i128).ok().map(Datum::Int),
+        _ => None,
+    };
+    integer.unwrap_or_else(|| datum.clone())
 }
 
 /// A double with a fixed number of digits after the point. As in MySQL, digits that it does not have are zeros.

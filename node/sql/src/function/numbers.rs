@@ -2,7 +2,7 @@
 
 use super::cast::with_scale;
 use super::operators::{arith, word};
-use super::types::{self, BIGINT};
+use super::types::{self, BIGINT, UBIGINT};
 use super::{
     Arg, Arith, Cx, DOUBLE, Evaluate, Evaluated, Function, INT, Takes, Yields, chars, or_null, out_of_range,
     row,
@@ -53,12 +53,27 @@ pub static FUNCTIONS: &[Function] = &[
 
 /// `DIV` of floating-point numbers in a query. Like MySQL, it divides their decimal digits, so `0.3e0 DIV 0.1e0` is 3.
 pub static DECIMAL_DIV: Function = numeric("DIV", 2, 2, INT, |args, cx| {
-    let exact = |n: Number| {
+    let exact = |arg: &Datum, n: Number| {
         let digits = || Decimal::of_double(n.to_f64(), SCALE_MAX).filter(|it| it.to_f64() == n.to_f64());
-        n.to_decimal().or_else(digits).map_or_else(|| n.into(), Datum::Dec)
+        arg.exact().or_else(digits).map_or_else(|| n.into(), Datum::Dec)
     };
     let (a, b) = (or_null!(cx.number(&args[0])?), or_null!(cx.number(&args[1])?));
-    arith(Arith::Whole, &exact(a), &exact(b), cx)
+    arith(Arith::Whole, &exact(&args[0], a), &exact(&args[1], b), cx)
+});
+
+/// `DIV` of two integers in a query, if one of them is unsigned. The result is unsigned too.
+pub static UNSIGNED_DIV: Function = numeric("DIV", 2, 2, Yields::Kind(UBIGINT), |args, cx| {
+    if let [Datum::Int(a @ 0..), Datum::Int(b @ 1..)] = args {
+        return Ok(Datum::Int(a / b));
+    }
+
+    let (a, b) = (or_null!(args[0].exact()), or_null!(args[1].exact()));
+    if b.is_zero() {
+        return arith(Arith::Whole, &args[0], &args[1], cx);
+    }
+
+    let quotient = a.div_whole(b).and_then(|n| u64::try_from(n).ok());
+    quotient.map(Datum::unsigned).ok_or_else(|| out_of_range("BIGINT UNSIGNED", &format!("{a} DIV {b}")))
 });
 
 const fn numeric(name: &'static str, min: usize, max: usize, yields: Yields, evaluate: Evaluate) -> Function {

@@ -145,17 +145,20 @@ fn is_zero(n: Number) -> bool {
 }
 
 pub fn negate(datum: &Datum, checks: &Checks) -> Result<Datum<'static>, Error> {
-    Ok(match checks.number(datum)? {
-        None => Datum::Null,
+    Ok(checks.number(datum)?.map_or(Datum::Null, |n| negated(n).into()))
+}
+
+pub fn negated(n: Number) -> Number {
+    match n {
         // -2^63 has no positive counterpart, so it becomes a decimal.
-        Some(Number::Int(n)) => n.checked_neg().map_or(Datum::Dec(Decimal::from(n).neg()), Datum::Int),
+        Number::Int(n) => n.checked_neg().map_or(Number::Dec(Decimal::from(n).neg()), Number::Int),
         // 2^63 does not fit an integer, but its negative does.
-        Some(Number::Dec(n)) => match n.neg().as_whole().map(i64::try_from) {
-            Some(Ok(i64::MIN)) if n.scale() == 0 => Datum::Int(i64::MIN),
-            _ => Datum::Dec(n.neg()),
+        Number::Dec(n) => match n.neg().as_whole().map(i64::try_from) {
+            Some(Ok(i64::MIN)) if n.scale() == 0 => Number::Int(i64::MIN),
+            _ => Number::Dec(n.neg()),
         },
-        Some(Number::Double(n)) => Datum::Double(-n),
-    })
+        Number::Double(n) => Number::Double(-n),
+    }
 }
 
 /// Converts to 64 bits without a sign, as MySQL's bit operators do.

@@ -77,7 +77,9 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         }
         Target::Decimal { digits, scale } => ColumnType::Decimal { digits, scale },
         Target::Scale(scale) => decimal(digits(inner).map_or(DIGITS_MAX, |(whole, _)| whole), scale),
-        Target::Double | Target::Widened => ColumnType::Double,
+        Target::Double | Target::Widened | Target::Rounded(_) | Target::Snapped(_) | Target::Whole { .. } => {
+            ColumnType::Double
+        }
         Target::Float => ColumnType::Float,
         Target::Digits(kind) if kind.fraction() > 0 => decimal(14, kind.fraction()),
         Target::Digits(_) => BIGINT,

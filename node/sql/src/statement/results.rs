@@ -38,6 +38,8 @@ pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead, zone: &Zon
             with_scale((n.get() as f32).into(), scale)
         }
         (Value::Double(n), Form::Scaled { scale, .. }) => with_scale(n.get(), scale),
+        // MySQL writes no exponent for a number with digits on both sides of the point.
+        (Value::Double(n), _) if n.get().abs() >= 1e15 && n.get().fract() != 0.0 => n.get().to_string(),
         (Value::Dec(_) | Value::Double(_), _) => value.to_string(),
         (Value::Text(utc), _) if head.kind.is_timestamp() && !zone.is_utc() => zone.to_local(utc),
         _ => return pack(out, [value]),

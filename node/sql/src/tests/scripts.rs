@@ -10,6 +10,7 @@
 mod costs;
 mod flat;
 mod kept;
+mod numbers;
 mod older;
 mod pairs;
 mod planner;

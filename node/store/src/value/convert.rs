@@ -103,14 +103,18 @@ pub(crate) fn not_json(column: &Column, why: &str) -> Error {
     Error::Sql { code: 3140, state: "22032", message }
 }
 
-/// Rounds a number to `scale` digits after the point, and returns the largest number of `digits` digits. Like MySQL,
-/// this function calculates in floating point and rounds only the fraction. Otherwise the last digits of the
-/// integer part could change.
+/// The number that a DOUBLE with `scale` digits after the point stores for `n`. Like MySQL, this function calculates
+/// in floating point and rounds only the fraction. Otherwise the last digits of the integer part could change.
+pub fn round_fraction(n: f64, scale: u8) -> f64 {
+    let unit = 10_f64.powi(scale.into());
+    n.floor() + ((n - n.floor()) * unit).round_ties_even() / unit
+}
+
+/// Rounds a number to `scale` digits after the point, and returns the largest number of `digits` digits.
 fn fixed_scale(n: f64, digits: u8, scale: u8) -> (f64, f64) {
     let unit = 10_f64.powi(scale.into());
-    let rounded = n.floor() + ((n - n.floor()) * unit).round_ties_even() / unit;
     let most = 10_f64.powi(i32::from(digits) - i32::from(scale)) - 1.0 / unit;
-    (rounded, most)
+    (round_fraction(n, scale), most)
 }
 
 /// Removes the trailing blanks of a CHAR, and pads a BINARY to its length.

@@ -10,6 +10,9 @@ use super::read::Fields;
 use super::reply::{Cell, ColumnKind, counted};
 use std::collections::BTreeMap;
 
+/// A longer DECIMAL has more digits than any column, and is passed on as a text.
+const DECIMAL_BYTES_MAX: usize = 80;
+
 /// The value bound to a `?` placeholder.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Param {
@@ -17,6 +20,8 @@ pub enum Param {
     Int(i64),
     UInt(u64),
     Double(f64),
+    /// The digits of a DECIMAL, as the client has written them.
+    Decimal(String),
     Text(String),
     Bytes(Vec<u8>),
 }
@@ -138,7 +143,9 @@ fn text(kind: u8, bytes: Vec<u8>) -> Param {
     if matches!(kind, kind::TINY_BLOB | kind::MEDIUM_BLOB | kind::LONG_BLOB | kind::BLOB) {
         return Param::Bytes(bytes);
     }
-    String::from_utf8(bytes).map_or_else(|bad| Param::Bytes(bad.into_bytes()), Param::Text)
+    let is_decimal = kind == kind::NEWDECIMAL && bytes.len() <= DECIMAL_BYTES_MAX;
+    let param = if is_decimal { Param::Decimal } else { Param::Text };
+    String::from_utf8(bytes).map_or_else(|bad| Param::Bytes(bad.into_bytes()), param)
 }
 
 fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Param, Error> {

@@ -585,6 +585,18 @@ fn a_text_parameter_that_is_not_utf8_is_bytes() {
     assert_eq!(command(&mut conn, &body).0, Some(Ok(Event::Command(Command::Execute { number: 1, params }))));
 }
 
+#[test]
+fn a_decimal_parameter_is_no_text() {
+    use super::flag::kind;
+    let mut conn = ready(0);
+    command(&mut conn, b"\x16SELECT ?");
+    conn.prepared(1, 1, &[], &mut Vec::new());
+    let head = [com::STMT_EXECUTE, 1, 0, 0, 0, 0, 1, 0, 0, 0, 0, 1, kind::NEWDECIMAL, 0, 4];
+    let params = vec![Param::Decimal("1.14".into())];
+    let (event, _) = command(&mut conn, &[&head[..], b"1.14"].concat());
+    assert_eq!(event, Some(Ok(Event::Command(Command::Execute { number: 1, params }))));
+}
+
 proptest! {
     #[test]
     fn no_execution_panics(body: Vec<u8>, params in 0..20_u16) {

@@ -1,0 +1,41 @@
+//! The cases of the grid in which Plait differs from MariaDB on purpose. `docs/reference/sql-values.md` tells users of them.
+
+use super::grid::Case;
+
+/// Contexts and operands, each list with blanks between its words.
+#[derive(Debug)]
+pub struct Difference {
+    contexts: &'static str,
+    /// The two operands, in either order.
+    operands: [&'static str; 2],
+}
+
+pub const DIFFERENCES: &[Difference] = &[
+    // Plait compares a DECIMAL with a text exactly. MariaDB mostly uses doubles, which can't tell large numbers apart.
+    Difference { contexts: "compare join", operands: ["dec9", "txt"] },
+    Difference {
+        contexts: "where-in where-long-in where-not where-between",
+        operands: ["dec9", "'9007199254740993'"],
+    },
+    Difference {
+        contexts: "literal where-equal where-in where-long-in where-not where-between update delete",
+        operands: ["txt", "9007199254740993.0"],
+    },
+    // MariaDB takes an unsigned integer from 2^63 on for a negative one here.
+    Difference { contexts: "in-query all", operands: ["ubig", "flt dbl flt2 dbl2 dbl3"] },
+    // A FLOAT of 1.14 becomes the text 1.14 in Plait, and 1.1399999856948853 in MariaDB.
+    Difference { contexts: "union intersect", operands: ["flt flt2", "txt"] },
+    // MariaDB misses this overflow, and returns a negative number.
+    Difference { contexts: "end-subtract", operands: ["0", "-9223372036854775808"] },
+    // Plait misses an overflow beyond 2^127, and returns the exact product. A stored CHECK must keep that result.
+    Difference { contexts: "end-multiply", operands: ["18446744073709551615", "18446744073709551615"] },
+];
+
+impl Difference {
+    pub fn covers(&self, case: &Case) -> bool {
+        let has = |list: &str, word: &str| list.split(' ').any(|it| it == word);
+        let [first, second] = self.operands;
+        let has_operands = |a, b| has(first, a) && has(second, b);
+        has(self.contexts, case.context) && (has_operands(case.a, case.b) || has_operands(case.b, case.a))
+    }
+}
