@@ -29,6 +29,7 @@ mod live;
 mod memory;
 mod mounts;
 mod operations;
+mod outcomes;
 mod paths;
 mod posix;
 mod promises;
