@@ -72,9 +72,13 @@ fn run_cache(coverage: Coverage) {
 }
 
 #[test]
-fn sql_refused_by_constraints_and_other_sessions() {
-    use sql::refusals::{BY_CONSTRAINTS, BY_OTHER_SESSIONS};
-    run_sql(&[], &[BY_CONSTRAINTS, BY_OTHER_SESSIONS], Coverage::Sample);
+fn sql_refused_by_constraints() {
+    run_sql(&[], &[sql::refusals::BY_CONSTRAINTS], Coverage::Sample);
+}
+
+#[test]
+fn sql_refused_by_other_sessions() {
+    run_sql(&[], &[sql::refusals::BY_OTHER_SESSIONS], Coverage::Sample);
 }
 
 #[test]

@@ -8,7 +8,7 @@ mod rows;
 pub mod state;
 pub mod writes;
 
-use super::law::{self, Report};
+use super::law::{self, Outcome, Report};
 use super::{Coverage, NODES, PATIENCE};
 use case::{Attempt, Case, TRANSACTIONS};
 use client::{Client, PROTOCOLS};
@@ -18,7 +18,10 @@ use plait_tests::wait;
 use refusals::Refusal;
 use state::State;
 use std::sync::Mutex;
+use std::time::Duration;
 use writes::{Effect, WRITES, Write};
+
+const SETTLING_MAX: Duration = Duration::from_secs(10);
 
 /// Creates the tables and programs, and the initial rows of so many bases.
 pub fn create_schema(cluster: &Cluster, bases: usize) {
@@ -75,8 +78,11 @@ fn cases(refusal: &Refusal, coverage: Coverage, base: i64) -> Vec<Case> {
     let mut transaction_turn = refusal.name.len();
 
     for write in WRITES {
-        let can_strike =
-            |protocol| (refusal.strikes)(&Case::new(write, protocol, Some(TRANSACTIONS[0]), base));
+        let can_strike = |protocol| {
+            [None, Some(TRANSACTIONS[0])]
+                .into_iter()
+                .any(|it| (refusal.strikes)(&Case::new(write, protocol, it, base)))
+        };
         let protocols: Vec<_> =
             PROTOCOLS.into_iter().filter(|it| write.exists_in(*it) && can_strike(*it)).collect();
 
@@ -132,7 +138,7 @@ impl Runner<'_> {
     fn run(&mut self, case: Case, node: usize) {
         let Case { write, base, .. } = case;
         let attempt = self.attempt(case, node);
-        let stored = self.sessions.each_mut().map(|session| State::read(session, write, base));
+        let stored = self.read(&attempt);
 
         let mut checks = attempt.check(&stored).to_vec();
         if !self.refusal.is_racy {
@@ -145,6 +151,18 @@ impl Runner<'_> {
             stored[node].reset(&mut self.sessions[node], write, base);
             reset_definition(&mut self.sessions[node], write);
         }
+    }
+
+    /// Reads each node. After an unknown outcome, the node may still be completing or undoing the write.
+    fn read(&mut self, attempt: &Attempt) -> [State; 3] {
+        let Case { write, base, .. } = attempt.case;
+        let limit = if *attempt.outcome() == Outcome::Unknown { SETTLING_MAX } else { Duration::ZERO };
+
+        let stored = wait::within(limit, || {
+            let stored = self.sessions.each_mut().map(|session| State::read(session, write, base));
+            if attempt.check(&stored).iter().all(Result::is_ok) { Ok(stored) } else { Err(stored) }
+        });
+        stored.unwrap_or_else(|stored| stored)
     }
 
     fn attempt(&mut self, case: Case, node: usize) -> Attempt {
@@ -176,12 +194,12 @@ impl Runner<'_> {
         }
     }
 
-    /// Sends the write, and runs a statement in the second session as soon as the write waits for a lock.
+    /// Sends the write, and runs a statement in the second session as soon as the write waits.
     fn write_and_interrupt(&mut self, attempt: &mut Attempt, node: usize, writer_id: &str, statement: &str) {
         let session = &mut self.sessions[node];
-        let waiting = format!(
-            "SELECT 1 FROM information_schema.processlist WHERE id = {writer_id} AND state = 'Waiting for a lock'"
-        );
+        let condition = self.refusal.is_waiting;
+        let waiting =
+            format!("SELECT 1 FROM information_schema.processlist WHERE id = {writer_id} AND {condition}");
 
         std::thread::scope(|scope| {
             let writer = scope.spawn(|| attempt.write());

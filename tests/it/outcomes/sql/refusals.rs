@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::client::Protocol;
 use super::rows::Row;
-use super::writes::{Effect, OnBadRow};
+use super::writes::{Effect, OnBadRow, Request};
 use crate::outcomes::NODES;
 use crate::outcomes::law::{ACKNOWLEDGED, UNKNOWN};
 use plait_tests::cluster::Cluster;
@@ -40,6 +40,8 @@ pub struct Refusal {
     /// Statements of a second session on the writer's node. In `while_waiting`, `WRITER` is the writer's id.
     pub before_write: &'static [&'static str],
     pub while_waiting: Option<&'static str>,
+    /// The condition on the writer's row of the process list that says that it waits.
+    pub is_waiting: &'static str,
     /// Statements of a session on another node.
     pub before_commit: &'static [&'static str],
     /// Statements of the second session that undo the others.
@@ -62,6 +64,7 @@ pub const NONE: Refusal = Refusal {
     session: &[],
     before_write: &[],
     while_waiting: None,
+    is_waiting: "state = 'Waiting for a lock'",
     before_commit: &[],
     clean_up: &[],
 };
@@ -76,6 +79,19 @@ const LOCKED: Refusal = Refusal {
     before_write: &["BEGIN", "REPLACE INTO t VALUES (:row1)", "REPLACE INTO plain VALUES (:row1)"],
     clean_up: &["ROLLBACK"],
     ..AIMED
+};
+
+/// Slow links let a second session act while the commit is under way.
+const COMMITTING: Refusal = Refusal {
+    strikes: |case| is_one_commit(case) && can_wait(case),
+    is_sampled: true,
+    writers: WRITERS_MAX,
+    begin: slow_links,
+    end: |cluster, _| drop(cluster.plait(&["heal"]).ok()),
+    is_waiting: "info IS NOT NULL",
+    // This commit follows the writer's in the log, so an unknown outcome is decided before the rows are read.
+    clean_up: &["REPLACE INTO protected VALUES (-:id1)", "DELETE FROM protected WHERE id = -:id1"],
+    ..NONE
 };
 
 pub const BY_CONSTRAINTS: &[Refusal] = &[
@@ -192,6 +208,28 @@ pub const BY_OTHER_SESSIONS: &[Refusal] = &[
         is_sampled: true,
         while_waiting: Some("KILL WRITER"),
         ..LOCKED
+    },
+    Refusal {
+        name: "a query that is killed in its commit",
+        codes: &[ACKNOWLEDGED, "1317"],
+        while_waiting: Some("KILL QUERY WRITER"),
+        ..COMMITTING
+    },
+    Refusal {
+        name: "a connection that is killed in its commit",
+        codes: &[UNKNOWN],
+        is_racy: true,
+        while_waiting: Some("KILL WRITER"),
+        ..COMMITTING
+    },
+    Refusal {
+        name: "a connection that is killed in a definition",
+        codes: &[UNKNOWN],
+        strikes: |case| case.write.is_definition() && case.protocol != Protocol::Grpc,
+        writers: 1,
+        is_racy: true,
+        while_waiting: Some("KILL WRITER"),
+        ..COMMITTING
     },
     // The second session has written more rows, so the writer is the victim.
     Refusal {
@@ -320,6 +358,22 @@ fn can_wait(case: &Case) -> bool {
 /// KILL knows only the clients of MySQL's protocol. A statement that has sent rows gets 1205 instead of waiting.
 fn can_be_killed(case: &Case) -> bool {
     can_wait(case) && case.protocol != Protocol::Grpc && !case.write.sends_rows_first
+}
+
+/// A procedure or a request of several statements may be interrupted after one of them has committed.
+fn is_one_commit(case: &Case) -> bool {
+    let is_one_statement = match case.write.request {
+        Request::Statement(template) => !template.starts_with("CALL"),
+        Request::Several(_) => false,
+        _ => true,
+    };
+    is_one_statement && case.transaction.is_none() && case.protocol != Protocol::Grpc
+}
+
+fn slow_links(cluster: &Cluster, _: &mut Raw) {
+    for link in ["n1-n2", "n1-n3", "n2-n3"] {
+        cluster.plait(&["slow", link, "--delay", "40ms"]).ok();
+    }
 }
 
 /// Stores ever smaller rows, until the share has less room than a spoiled row needs.
