@@ -194,6 +194,11 @@ fn the_directory_of_9c9d5b9_makes_a_cluster_that_can_be_attached() {
     can_be_attached("9c9d5b9");
 }
 
+#[test]
+fn the_directory_of_c83cee4_makes_a_cluster_that_can_be_attached() {
+    can_be_attached("c83cee4");
+}
+
 fn can_be_attached(commit: &str) {
     let mut it = Machines::of_release(commit);
     it.found();

@@ -3,7 +3,7 @@
 //! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
 //! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, and the items of its client library.
 //! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
-//! docs/guides/upgrading.md says how the list of a release is written.
+//! docs/internals/releases.md says how the list of a release is written.
 
 mod stories;
 
@@ -24,7 +24,7 @@ use stories::Story;
 type Surface = BTreeSet<String>;
 
 const LIMIT: Duration = Duration::from_secs(300);
-const RELEASES: [&str; 5] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9"];
+const RELEASES: [&str; 6] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4"];
 
 /// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
 const GONE: [&str; 4] = [
@@ -53,13 +53,17 @@ const WITHOUT_CLUSTER: [&str; 11] = [
 ];
 const OF_PORTS: [&str; 3] = ["route ", "metric ", "sql "];
 /// Beginnings of the lines that tests give to [`check_document`].
-const OF_OTHER_TESTS: [&str; 6] = [
+const OF_OTHER_TESTS: [&str; 10] = [
     "json attach: ",
     "json run: ",
     "json sweep-doubled: ",
     "json sweep-check: ",
     "json sweep-valid: ",
+    "json sweep-accepted: ",
     "json aimed: ",
+    "json grade-starter: ",
+    "json grade-solution: ",
+    "json grade-export: ",
 ];
 const LEASE_FACTS: &str = "json lease_usable: ";
 
@@ -225,7 +229,7 @@ pub fn check_document(name: &str, document: &Value) {
 }
 
 /// The source of the release whose surface is being written, if one is.
-fn release_to_record() -> Option<PathBuf> {
+pub fn release_to_record() -> Option<PathBuf> {
     std::env::var_os("PLAIT_SURFACE_OF").map(PathBuf::from)
 }
 

@@ -22,6 +22,7 @@ const THREE_SERVICES: Release = Release { commit: "f661f95", format: 7 };
 const WITH_BACKUPS: Release = Release { commit: "5a30c59", format: 8 };
 const WITH_PLAYGROUND: Release = Release { commit: "33cc512", format: 9 };
 const WITH_SWEEP: Release = Release { commit: "9c9d5b9", format: 9 };
+const WITH_GRADES: Release = Release { commit: "c83cee4", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -143,6 +144,11 @@ fn the_clusters_of_9c9d5b9_open_whole() {
 }
 
 #[test]
+fn the_clusters_of_c83cee4_open_whole() {
+    opens_whole(WITH_GRADES);
+}
+
+#[test]
 fn the_backup_of_33cc512_is_restored_whole() {
     backup_is_restored_whole(WITH_PLAYGROUND);
 }
@@ -150,6 +156,11 @@ fn the_backup_of_33cc512_is_restored_whole() {
 #[test]
 fn the_backup_of_9c9d5b9_is_restored_whole() {
     backup_is_restored_whole(WITH_SWEEP);
+}
+
+#[test]
+fn the_backup_of_c83cee4_is_restored_whole() {
+    backup_is_restored_whole(WITH_GRADES);
 }
 
 fn backup_is_restored_whole(release: Release) {
@@ -177,6 +188,11 @@ fn the_real_services_of_33cc512_open_whole() {
 #[test]
 fn the_real_services_of_9c9d5b9_open_whole() {
     real_services_open_whole(WITH_SWEEP);
+}
+
+#[test]
+fn the_real_services_of_c83cee4_open_whole() {
+    real_services_open_whole(WITH_GRADES);
 }
 
 fn real_services_open_whole(release: Release) {

@@ -68,9 +68,16 @@ fn the_site_backup_project_and_labs_of_9c9d5b9_open_whole() {
     opens_whole("9c9d5b9");
 }
 
-fn opens_whole(commit: &str) {
+#[test]
+fn the_site_backup_project_and_labs_of_c83cee4_open_whole() {
+    let Some(results) = opens_whole("c83cee4") else { return };
+    assert!(results.contains("not passed: ") && results.contains("stored twice"), "{results}");
+}
+
+/// Returns the exported results of the labs, or `None` if the test is skipped.
+fn opens_whole(commit: &str) -> Option<String> {
     if !(need::site() && need::on_path("restic")) {
-        return;
+        return None;
     }
     let (ports, dir) =
         (Ports::take(2), std::env::temp_dir().join(format!("plait-home-{}-{commit}", std::process::id())));
@@ -98,4 +105,5 @@ fn opens_whole(commit: &str) {
     home.serves("shop-staging", ports.base + 100, "staged");
     assert!(home.plait("deploy staging --json").contains("\"is_build_reused\""));
     home.serves("shop-staging", ports.base + 100, "staged");
+    Some(results)
 }

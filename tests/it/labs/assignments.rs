@@ -1,8 +1,9 @@
 //! Grades the starter of each assignment, its solutions, and the wrong programs of `solutions.toml`.
 
 use super::Learner;
+use crate::surface::check_document;
 use plait_tests::need;
-use serde_json::Value;
+use serde_json::{Map, Value};
 use std::process::Command;
 
 fn has_drivers() -> bool {
@@ -12,7 +13,7 @@ fn has_drivers() -> bool {
 
 /// `fails` is a part of the reason, or `None` if the program must pass.
 #[track_caller]
-fn grade(learner: &Learner, lab: &str, command: &[&str], fails: Option<&str>) {
+fn grade(learner: &Learner, lab: &str, command: &[&str], fails: Option<&str>) -> Value {
     let ran =
         learner.plait(&[&["lab", "grade", lab, "--json", "--junit", "junit.xml", "--"], command].concat());
     assert_eq!(ran.code, Some(fails.is_some().into()), "{ran}");
@@ -20,6 +21,31 @@ fn grade(learner: &Learner, lab: &str, command: &[&str], fails: Option<&str>) {
 
     let junit = std::fs::read_to_string(learner.home.join("junit.xml")).unwrap();
     assert_eq!(junit.contains("failures=\"0\" errors=\"0\""), fails.is_none(), "{junit}");
+    ran.json()
+}
+
+/// The starter with the edits that `solutions.toml` has for one program.
+fn edited(starter: &str, program: &Value) -> String {
+    let mut source = starter.to_owned();
+    for edit in program["edits"].as_array().into_iter().flatten() {
+        let [old, new] = [0, 1].map(|at| edit[at].as_str().unwrap());
+        assert_eq!(source.matches(old).count(), 1, "{old}");
+        source = source.replace(old, new);
+    }
+    source
+}
+
+/// Starts an assignment, and writes each of its programs into a file. Returns their entries in `solutions.toml`.
+fn write_programs(learner: &Learner, lab: &str) -> Map<String, Value> {
+    let started = learner.plait(&["lab", "start", lab, "--json"]).ok().json();
+    let starter = std::fs::read_to_string(learner.home.join(started["file"].as_str().unwrap())).unwrap();
+
+    let all: Value = toml::from_str(include_str!("solutions.toml")).unwrap();
+    let programs = all[lab].as_object().unwrap();
+    for (name, program) in programs {
+        std::fs::write(learner.home.join(format!("{name}.py")), edited(&starter, program)).unwrap();
+    }
+    programs.clone()
 }
 
 /// Grades each program as often as `times` says for its name.
@@ -28,21 +54,10 @@ fn grade_programs(test: &str, lab: &str, times: fn(&str) -> usize) {
         return;
     }
     let learner = Learner::new(&format!("{test}-{lab}"));
-    let started = learner.plait(&["lab", "start", lab, "--json"]).ok().json();
-    let starter = std::fs::read_to_string(learner.home.join(started["file"].as_str().unwrap())).unwrap();
 
-    let all: Value = toml::from_str(include_str!("solutions.toml")).unwrap();
-    for (name, program) in all[lab].as_object().unwrap() {
-        let mut source = starter.clone();
-        for edit in program["edits"].as_array().into_iter().flatten() {
-            let [old, new] = [0, 1].map(|at| edit[at].as_str().unwrap());
-            assert_eq!(source.matches(old).count(), 1, "{name}: {old}");
-            source = source.replace(old, new);
-        }
-
+    for (name, program) in write_programs(&learner, lab) {
         let file = format!("{name}.py");
-        std::fs::write(learner.home.join(&file), source).unwrap();
-        for _ in 0..times(name) {
+        for _ in 0..times(&name) {
             grade(&learner, lab, &["python3", &file], program["fails"].as_str());
         }
     }
@@ -56,6 +71,7 @@ macro_rules! assignments {
     ($($name:ident $lab:literal),*) => {$(
         mod $name {
             #[test]
+            #[ignore = "nightly"]
             fn the_starter_fails_and_the_solution_passes() {
                 super::grade_programs("once", $lab, |name| ["starter", "solution"].contains(&name).into());
             }
@@ -70,6 +86,22 @@ macro_rules! assignments {
 }
 
 assignments!(checkout "31", transfer "32", last_item "33", outbox "34", receipt "35", invoice "36");
+
+#[test]
+fn the_fields_of_grades_are_kept() {
+    if !has_drivers() {
+        return;
+    }
+    let learner = Learner::new("fields");
+    let programs = write_programs(&learner, "31");
+
+    for name in ["starter", "solution"] {
+        let file = format!("{name}.py");
+        let graded = grade(&learner, "31", &["python3", &file], programs[name]["fails"].as_str());
+        check_document(&format!("grade-{name}"), &graded);
+    }
+    check_document("grade-export", &learner.plait(&["lab", "export", "--json"]).ok().json());
+}
 
 #[test]
 fn a_student_keeps_the_file_sees_the_case_and_exports_each_attempt() {

@@ -2,6 +2,7 @@
 
 use super::{line, make_tables, verdict};
 use crate::readings::list;
+use crate::surface::{check_document, release_to_record};
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::need;
 use plait_tests::tree::root;
@@ -45,6 +46,7 @@ pub fn has(value: &Value, text: &str) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_way_to_commit_gets_its_cases() {
     let Some(cluster) = start("sweep-commits") else { return };
     let function = "DELIMITER //\nCREATE FUNCTION place(n TEXT) RETURNS INT BEGIN INSERT INTO orders (name) VALUES (n); RETURN 1; END//";
@@ -87,6 +89,7 @@ pub fn finds_each_single_fault(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_fault_finds_the_program_that_only_it_harms() {
     let Some(cluster) = start("sweep-faults") else { return };
     finds_each_single_fault(&cluster);
@@ -113,6 +116,7 @@ fn each_fault_finds_the_program_that_only_it_harms() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn transfers_and_migrations_are_judged_by_their_effect() {
     let Some(cluster) = start("sweep-effects") else { return };
     assert_eq!(
@@ -150,6 +154,29 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
     let finding = verdict(&sweep(&cluster, "migration", &reset), 1)["findings"][0].take();
     assert_eq!((&finding["harm"], &finding["remedy"]), (&json!("stuck"), &json!("")));
     verdict(&sweep(&cluster, "migration 'IF NOT EXISTS'", &reset), 0);
+}
+
+/// Each program has another form of line in the file, which users keep in Git.
+#[test]
+fn accepted_effects_are_kept() {
+    let Some(cluster) = start("sweep-released") else { return };
+    let released = root().join("tests/fixtures/releases/c83cee4.accepted");
+    let recorded = release_to_record().map(|release| release.join("accepted"));
+
+    let mut options = vec!["--accepted", recorded.as_ref().unwrap_or(&released).to_str().unwrap()];
+    if recorded.is_some() {
+        options.push("--accept");
+    }
+
+    for name in ["half-transfer", "random-amount", "mail-in-any-case", "message", "compensation"] {
+        let swept = verdict(&sweep(&cluster, name, &options), 0);
+        let states: BTreeSet<_> = list(&swept["differences"]).iter().map(|it| it["state"].as_str()).collect();
+        assert_eq!(states, [Some("accepted")].into(), "{name}: {swept:#}");
+
+        if name == "compensation" {
+            check_document("sweep-accepted", &swept);
+        }
+    }
 }
 
 #[test]
