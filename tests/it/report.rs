@@ -7,6 +7,7 @@
 
 use plait_tests::cluster::run;
 use plait_tests::need;
+use plait_tests::turn::{Company, Turn};
 use serde_json::{Value, json};
 use std::process::Command;
 use std::time::Duration;
@@ -22,6 +23,8 @@ fn look(name: &str, page: &str, script: &str) -> Option<Value> {
     if !need::program("chromium") {
         return None;
     }
+    let _turn = Turn::take(Company::Shared);
+
     let home = std::env::temp_dir().join(format!("plait-report-{}-{name}", std::process::id()));
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let file = home.join("report.html");

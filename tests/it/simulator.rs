@@ -2,10 +2,12 @@
 
 use plait_tests::cluster::{Ran, binary, run};
 use plait_tests::need;
+use plait_tests::turn::{Company, Turn};
 use std::process::Command;
 use std::time::Duration;
 
 fn chaos(words: &[&str]) -> Ran {
+    let _turn = Turn::take(Company::Shared);
     run(Command::new(binary("plait-chaos")).args(words), Duration::from_secs(300))
 }
 

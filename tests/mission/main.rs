@@ -1,7 +1,7 @@
 //! The promise of Plait on real processes: SQL, the cache and the files go on through a fault, and lose no confirmed write.
 //!
-//! These tests need no root, no FUSE and no other program. `./tests/run` runs those at the top. The module `users_timing`
-//! has each kind of fault once more, at the timing that users have and alone on the machine.
+//! These tests need no root, no FUSE and no other program. `./tests/run` runs those at the top, and `cargo test` runs all.
+//! The module `users_timing` has each kind of fault once more, at the timing that users have and alone on the machine.
 
 mod writers;
 

@@ -2,6 +2,7 @@
 //! the test is skipped with a message. If `PLAIT_REQUIRE` lists that requirement or `all`, the test fails instead, so
 //! that CI can't pass by skipping.
 
+use std::io::Write;
 use std::process::{Command, Stdio};
 
 /// Returns whether the program is installed. Fails the test if the program is missing but required, as in
@@ -34,7 +35,14 @@ pub fn met(name: &str, here: bool, why_not: &str) -> bool {
         !required.split(',').any(|word| [name, "all"].contains(&word.trim())),
         "{name} {why_not}, and PLAIT_REQUIRE={required} asks for it; provide it, or take it out of PLAIT_REQUIRE"
     );
+
+    // `tests/run` counts this line.
     println!("skipped: {name} {why_not}");
+
+    // `cargo test` hides what a passing test prints, but not what it writes to standard error itself.
+    let test = std::thread::current();
+    let notice = format!("SKIPPED {}: {name} {why_not}\n", test.name().unwrap_or("a test"));
+    std::io::stderr().write_all(notice.as_bytes()).expect("standard error is open");
     false
 }
 

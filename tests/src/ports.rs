@@ -4,14 +4,18 @@
 //! for each of its blocks. The kernel releases it when the test ends.
 
 use crate::turn::{Company, Turn};
+use crate::wait;
 use std::net::TcpListener;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixListener};
+use std::time::Duration;
 
 const BLOCK: u16 = 100;
 /// The blocks lie above those that `plait up` chooses, and below those of the console's tests.
 const LOWEST: u16 = 16_300;
 const COUNT: u16 = 117;
+/// On a machine with many cores, `cargo test` runs more tests at once than there are blocks.
+const WAIT_MAX: Duration = Duration::from_secs(900);
 
 pub struct Ports {
     /// The first port.
@@ -30,11 +34,14 @@ impl Ports {
         };
         // Tests begin at different blocks, so that a block rests after its use.
         let (choices, first) = (COUNT - blocks + 1, (std::process::id() % 1000) as u16);
-        let mut bases = (0..choices).map(|n| LOWEST + (first + n) % choices * BLOCK);
-        let taken = bases.find_map(|base| {
-            Some((base, (0..blocks).map(|n| hold(base + n * BLOCK)).collect::<Option<_>>()?))
-        });
-        let (base, held) = taken.expect("free blocks of 100 ports between 16300 and 28000");
+        let (base, held) =
+            wait::until("blocks of 100 ports between 16300 and 28000 are free", WAIT_MAX, || {
+                let mut bases = (0..choices).map(|n| LOWEST + (first + n) % choices * BLOCK);
+                let taken = bases.find_map(|base| {
+                    Some((base, (0..blocks).map(|n| hold(base + n * BLOCK)).collect::<Option<_>>()?))
+                });
+                taken.ok_or_else(|| "all are taken".to_owned())
+            });
         Ports { base, _held: held, _turn: turn }
     }
 }

@@ -1,7 +1,8 @@
 //! Decides which tests with real processes run at the same time.
 //!
-//! Most of them share the machine, and their clusters have generous timings. A test at the users' timing has the machine
-//! to itself. The locks are on files, so they hold between the threads of `cargo test` and the processes of nextest.
+//! Most of them share the machine, and their clusters have generous timings. A test at the users' timing, or one that
+//! keeps all processors busy, has the machine to itself. The locks are on files, so they hold between the threads of
+//! `cargo test` and the processes of nextest.
 
 use std::cell::RefCell;
 use std::fs::File;
