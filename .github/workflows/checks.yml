@@ -26,6 +26,11 @@ jobs:
 
   # The tests of real services need Debian's packages, root, FUSE and network namespaces.
   all:
+    strategy:
+      fail-fast: false
+      matrix:
+        # A release needs both tiers.
+        tier: ${{ fromJSON(github.ref_type == 'tag' && '["ci", "nightly"]' || github.event_name == 'schedule' && '["nightly"]' || '["ci"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -43,10 +48,10 @@ jobs:
           node-version: 20
       # Firefox refuses to run as root in the runner's home, which belongs to another user.
       - name: CI
-        if: github.event_name != 'schedule'
+        if: matrix.tier == 'ci'
         run: HOME=/root ./.ci/run
       - name: Nightly tier
-        if: github.event_name == 'schedule'
+        if: matrix.tier == 'nightly'
         run: HOME=/root PLAIT_REQUIRE=all ./tests/run nightly
       - name: Fresh seeds
         if: github.event_name == 'schedule' && !cancelled()
@@ -54,7 +59,7 @@ jobs:
       - uses: actions/upload-artifact@v6
         if: failure()
         with:
-          name: logs
+          name: logs-${{ matrix.tier }}
           path: |
             target/checks/*.log
             target/checks/plans/

@@ -74,20 +74,53 @@ fn a_cluster_is_built_without_the_tools_and_without_protoc() {
     assert!(cluster_has("raft-proto") && !all_has("protobuf-build") && !all_has("prost-build"));
 }
 
+/// The libraries that cargo builds for this selection of packages, each with its features.
+fn crates(selection: &str) -> BTreeSet<String> {
+    let mut tree = Command::new(env!("CARGO"));
+    tree.args(["tree", "--locked", "--offline", "--prefix", "none", "--format", "{p} {f}"]);
+    let listed = run(tree.args(selection.split(' ')).current_dir(plait_tests::tree::root()), LIMIT).ok().out;
+
+    let libraries = listed.lines().filter(|line| !line.is_empty() && !line.starts_with("plait "));
+    libraries.map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
 /// A crate that gets other features in the tests is compiled again, and so is each crate above it.
 #[test]
 fn the_tests_reuse_each_crate_of_the_clusters_build() {
-    let crates = |selection: &str| -> BTreeSet<String> {
-        let mut tree = Command::new(env!("CARGO"));
-        tree.args(["tree", "--locked", "--offline", "--prefix", "none", "--format", "{p} {f}"]);
-        let listed =
-            run(tree.args(selection.split(' ')).current_dir(plait_tests::tree::root()), LIMIT).ok().out;
-        let libraries = listed.lines().filter(|line| !line.starts_with("plait "));
-        libraries.map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+    let of_cluster = crates("-p plait -p plait-chaos -p plait-bench --no-default-features -e normal,build");
+    assert!(of_cluster.len() > 200);
+
+    // These are the packages of `./tests/run`, and of `cargo test --release`.
+    for selection in ["--workspace --exclude plait-tier-b", "-e normal,build,dev"] {
+        let of_tests = crates(selection);
+        assert_eq!(of_cluster.difference(&of_tests).collect::<Vec<_>>(), [""; 0], "{selection}");
+    }
+}
+
+/// So `cargo test` has the tests of each crate in the programs, and `cargo build` compiles no other crate.
+#[test]
+fn the_default_members_are_the_crates_of_the_programs() {
+    let of_programs = crates("-p plait -e normal,build");
+    assert_eq!(crates("-e normal,build"), of_programs);
+
+    let name = |line: &String| line.split(' ').next().unwrap_or_default().to_owned();
+    let ours: BTreeSet<String> = of_programs.iter().map(name).filter(|it| it.starts_with("plait-")).collect();
+    assert_eq!(crates("--depth 0").iter().map(name).collect::<BTreeSet<_>>(), ours);
+}
+
+#[test]
+fn a_step_that_runs_no_test_fails() {
+    let cluster = Cluster::new("steps");
+    let step_with = |tests: u32| {
+        let script = format!(
+            "LOGS=.; source '{}'; test_step some echo 'test result: ok. {tests} passed; 0 failed; 0 ignored'",
+            plait_tests::tree::root().join("tests/steps").display()
+        );
+        cluster.shell(&script)
     };
 
-    let of_cluster = crates("-p plait -p plait-chaos -p plait-bench --no-default-features -e normal,build");
-    let of_tests = crates("--workspace --exclude plait-tier-b");
-    assert!(of_cluster.len() > 200);
-    assert_eq!(of_cluster.difference(&of_tests).collect::<Vec<_>>(), [""; 0]);
+    assert!(step_with(2).ok().out.contains("some: 2 passed, 0 failed"));
+
+    let empty = step_with(0);
+    assert!(empty.code == Some(1) && empty.out.contains("this step ran no test"), "{empty}");
 }
