@@ -73,14 +73,21 @@ impl Form {
         match answers.get(last) {
             Some(Answer::List(answers)) => each(answers),
             Some(Answer::Nil) => vec![Outcome::Refused(WATCHED_KEY_CHANGED.to_owned()); count],
-            // EXECABORT does not say why, so the first error counts.
-            Some(Answer::Error(_)) => {
-                vec![outcome(answers.iter().find(|answer| matches!(answer, Answer::Error(_)))); count]
-            }
+            Some(Answer::Error(_)) => vec![first_refusal(answers); count],
             Some(other) => panic!("{self:?} has answered {other:?}"),
             None => vec![Outcome::Unknown; count],
         }
     }
+}
+
+/// The cause of a refusal. EXECABORT either follows the error of a command that was not queued, or quotes its cause.
+fn first_refusal(answers: &[Answer]) -> Outcome {
+    let error = answers.iter().find_map(|answer| match answer {
+        Answer::Error(error) => Some(error),
+        _ => None,
+    });
+    let error = error.expect("an answer is an error");
+    Outcome::Refused(error.trim_start_matches("EXECABORT Transaction discarded because of: ").to_owned())
 }
 
 fn script(call: &str, commands: Vec<Words>) -> Words {
