@@ -5,7 +5,7 @@
 
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::load::Load;
-use plait_tests::sql::Session;
+use plait_tests::raw::Raw;
 use plait_tests::{need, wait};
 use serde_json::Value;
 use std::process::{Child, Command, Stdio};
@@ -77,15 +77,15 @@ fn a_bank_survives_wall_clocks_that_are_an_hour_off() {
     let term = |cluster: &Cluster| cluster.status()["nodes"][0]["account"]["term"].as_u64();
     let before = term(&cluster);
     let load = Load::begin(&cluster, "bank");
-    let mut on_n2 = Session::open(&cluster, 2);
-    on_n2.rows("CREATE TABLE t (id INT PRIMARY KEY, at DATETIME NOT NULL)");
-    on_n2.rows("INSERT INTO t VALUES (1, NOW())");
+    let mut on_n2 = Raw::open(&cluster, 2);
+    on_n2.ok("CREATE TABLE t (id INT PRIMARY KEY, at DATETIME NOT NULL)");
+    on_n2.ok("INSERT INTO t VALUES (1, NOW())");
     cluster.plait(&["clock", "n2", "+1h"]).ok();
     load.confirms(ENOUGH);
     cluster.plait(&["clock", "n1,n3", "-1h"]).ok();
-    on_n2.rows("INSERT INTO t VALUES (2, NOW())");
+    on_n2.ok("INSERT INTO t VALUES (2, NOW())");
     load.confirms(ENOUGH);
-    let mut on_n3 = Session::open(&cluster, 3);
+    let mut on_n3 = Raw::open(&cluster, 3);
     let minutes = "SELECT TIMESTAMPDIFF(MINUTE, a.at, b.at) >= 60, b.at > NOW() FROM t a JOIN t b ON a.id = 1 AND b.id = 2";
     assert_eq!(on_n3.rows(minutes), ["1\t1"], "a date is what its node held for right, everywhere");
     cluster.plait(&["heal"]).ok();

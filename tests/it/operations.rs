@@ -5,7 +5,7 @@
 mod long;
 
 use plait_tests::cluster::{Cluster, Process};
-use plait_tests::sql::Session;
+use plait_tests::raw::Raw;
 use plait_tests::wait;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -168,6 +168,6 @@ fn a_damaged_journal_is_reported_and_one_of_5a30c59_is_continued() {
     let n1 = cluster.process(1).expect("it runs");
     assert_eq!(cluster.plait(&["rotate", "--json"]).ok().json()["finished"], true);
     assert!(n1.alive());
-    assert_eq!(Session::open(&cluster, 3).rows("SELECT @@max_connections"), ["555"]);
+    assert_eq!(Raw::open(&cluster, 3).rows("SELECT @@max_connections"), ["555"]);
     assert!(!cluster.plait(&["status"]).ok().out.contains("rotation"));
 }

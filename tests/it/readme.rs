@@ -157,6 +157,12 @@ fn follow(test: &str, page: &str, heading: &str) {
             "`{}` is not what the output suggests: {before:#?}",
             step.command
         );
+        let lacks_mounts =
+            step.command.contains("$PLAIT_FILES") && shell.run("test -d \"$PLAIT_FILES/n1/pub\"").0 != 0;
+        if !plait_tests::need::met("fuse", !lacks_mounts, "can't be used here") {
+            return;
+        }
+
         let (exit_code, output) = shell.run(&within_ports_from(cluster.base, &step.command));
         let lacks_real_services = exit_code == 5 && step.command.contains("--real");
         if !plait_tests::need::met("real", !lacks_real_services, &format!("can't run here: {output:?}")) {

@@ -1,7 +1,7 @@
 //! Rotations of a cluster under load: they lose nothing, stop at a second failure, and continue after a kill.
 
 use plait_tests::cluster::{Cluster, binary};
-use plait_tests::sql::Session;
+use plait_tests::raw::Raw;
 use plait_tests::{need, wait};
 use serde_json::json;
 use std::os::unix::fs::PermissionsExt;
@@ -10,7 +10,7 @@ use std::time::Duration;
 const WAIT_MAX: Duration = Duration::from_secs(180);
 
 fn connections_max(cluster: &Cluster) -> [String; 3] {
-    [1, 2, 3].map(|node| Session::open(cluster, node).rows("SELECT @@max_connections").remove(0))
+    [1, 2, 3].map(|node| Raw::open(cluster, node).rows("SELECT @@max_connections").remove(0))
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     cluster.plait(&["kill", &format!("n{second}")]).ok();
     let stopped = cluster.plait(&["rotate"]).refused(6);
     assert!(stopped.err.contains(&format!("n{second} is killed")), "{stopped}");
-    assert_eq!(Session::open(&cluster, first).rows("SELECT @@max_connections"), ["800"]);
+    assert_eq!(Raw::open(&cluster, first).rows("SELECT @@max_connections"), ["800"]);
     let node = cluster.process(first).expect("it runs");
     let cores = std::thread::available_parallelism().expect("a number").get().div_ceil(5);
     let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid)).expect("its status");
@@ -61,7 +61,7 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     assert!(!cluster.plait(&["status"]).ok().out.contains("rotation"));
 
     wait::until("the load has done enough for a verdict", WAIT_MAX, || {
-        let count = Session::open(&cluster, 1).rows("SELECT COUNT(*) > 150 FROM chaos_transfers");
+        let count = Raw::open(&cluster, 1).rows("SELECT COUNT(*) > 150 FROM chaos_transfers");
         if count == ["1"] { Ok(()) } else { Err("too few transfers".to_owned()) }
     });
     load.process().expect("the load runs").signal(libc::SIGINT);
@@ -116,7 +116,7 @@ fn an_upgrade_rolls_and_the_old_release_is_then_refused(cluster: &Cluster) {
     create("n1", "upgraded");
     cluster.plait(&["kill", "n2"]).ok();
     cluster.plait(&["start", "n2"]).ok();
-    assert_eq!(Session::open(cluster, 2).rows("SELECT COUNT(*) FROM mixed0, mixed2, upgraded"), ["0"]);
+    assert_eq!(Raw::open(cluster, 2).rows("SELECT COUNT(*) FROM mixed0, mixed2, upgraded"), ["0"]);
     let uses = format!("the cluster uses protocol {}", after.0.expect("a number"));
     assert!(rotate(old).refused(6).err.contains(&uses));
     cluster.plait(&["down"]).ok();

@@ -159,6 +159,18 @@ impl Raw {
         let told = self.query(text);
         assert_eq!(told, Told::Ok, "{}", text.chars().take(80).collect::<String>());
     }
+
+    /// Runs a query. Returns each row as one line, with tabs between its values.
+    #[track_caller]
+    pub fn rows(&mut self, text: &str) -> Vec<String> {
+        let line = |row: &Vec<Option<String>>| {
+            row.iter().map(|cell| cell.as_deref().unwrap_or("NULL")).collect::<Vec<_>>().join("\t")
+        };
+        match self.query(text) {
+            Told::Rows(rows) => rows.iter().map(line).collect(),
+            other => panic!("{text}: {other:?}"),
+        }
+    }
 }
 
 pub fn is_eof(packet: &[u8]) -> bool {
