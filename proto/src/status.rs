@@ -77,6 +77,8 @@ pub struct NodeStatus {
     pub sql_memory_full: bool,
     /// `None` if the node has no budget, or is too old to report it.
     pub memory: Option<Memory>,
+    /// `None` if the node is too old to report it.
+    pub disk: Option<Disk>,
     pub cache_role: CacheRole,
     pub cache_applied: u64,
     /// The hash chains of the cache and the files. They are empty if the node is too old to report them.
@@ -190,6 +192,31 @@ pub struct Memory {
     pub log: u64,
     /// Connections, queues, scripts, and the node's own tables.
     pub other: u64,
+}
+
+/// A node's share of its disk, and what takes it, in bytes.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Disk {
+    pub share: u64,
+    /// True if `host.disk_bytes_max` limits the share, and not the free space.
+    pub is_capped: bool,
+    /// The space for the rows and for the cache in two checkpoints. The names of the files count as rows.
+    pub rows: u64,
+    pub cache: u64,
+    /// The contents of the files.
+    pub files: u64,
+    /// Contents that no file has any more. `is_freeing` is true while the node waits to remove some.
+    pub removed: u64,
+    pub is_freeing: bool,
+    /// Events, and files that were moved aside.
+    pub other: u64,
+    /// The least space that is kept for the log.
+    pub reserve: u64,
+    /// The space that the data may still take.
+    pub available: u64,
+    /// True if no majority of the nodes has space available, so that this one refuses whatever adds data.
+    pub refuses: bool,
 }
 
 /// The promise of each service that is in force, as a sentence.

@@ -5,6 +5,7 @@
 
 mod cache;
 mod files;
+mod log;
 mod sql;
 
 use plait_base::room::Checkpointed;

@@ -269,6 +269,7 @@ pub struct Fault {
 
 mod point;
 mod probes;
+pub(crate) mod small_disks;
 
 pub use point::Point;
 
@@ -380,6 +381,8 @@ pub enum FaultKind {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         checkpoints: bool,
     },
+    /// The node's share of its disk has only so many bytes.
+    SmallDisk { node: u8, bytes: u64 },
 }
 
 impl FaultKind {
@@ -424,7 +427,11 @@ impl FaultKind {
         "wipe_next",
         "forced_wipe",
         "slow_transfer",
+        "small_disk",
     ];
+
+    /// The name of the kind that only the profile `small-disks` draws.
+    pub const OF_SMALL_DISKS: &'static str = "small_disk";
 
     /// The names of the kinds that only the profile [`RECOVERIES`] draws.
     pub const OF_RECOVERIES: [&'static str; 3] = ["wipe_next", "forced_wipe", "slow_transfer"];
@@ -475,6 +482,7 @@ impl FaultKind {
             FaultKind::WipeNext { .. } => 36,
             FaultKind::ForcedWipe { .. } => 37,
             FaultKind::SlowTransfer { .. } => 38,
+            FaultKind::SmallDisk { .. } => 39,
         }
     }
 
@@ -509,6 +517,7 @@ impl FaultKind {
             | PackSyncError { node }
             | WipeNext { node }
             | SlowTransfer { node, .. }
+            | SmallDisk { node, .. }
             | Full { node } => vec![node],
             ForcedWipe { node, other } => [node].into_iter().chain(other).collect(),
             Cut { a, b } => vec![a, b],
@@ -591,6 +600,7 @@ impl FaultKind {
                 ms(write_us),
                 if *checkpoints { "checkpoint" } else { "snapshot" }
             ),
+            SmallDisk { node, bytes } => format!("the disk of n{node} has only {bytes} bytes"),
             Full { node } => format!("the disk of n{node} is full"),
             Upgrade { clean, .. } => {
                 let how = if *clean { "stopped" } else { "killed" };

@@ -125,6 +125,7 @@ impl Bug {
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::ProbeSkipsLog => &["probe"],
                 O::LagNotTold | O::LagNotRelayed => &["log"],
+                O::LogIgnoresDisk | O::OneCheckpointCounted | O::SpaceNotTold => &["space"],
                 O::FixedCheckpointInterval => &["cost"],
                 O::ReplayDropsEntry => &["chain"],
                 O::NameUsedTwice => &["names"],
@@ -149,6 +150,7 @@ impl Bug {
                 O::FailedWriteTaken => &["ack", "commit", "ledger", "panic", "open", "reseed"],
             },
             Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
+            Bug::Cache(cache::Bug::HalfTransaction) => &["outcome"],
             // A node may also detect that a change cannot be applied to its keys.
             Bug::Cache(_) => &["cache", "panic", HISTORY],
             Bug::Files(
@@ -194,6 +196,7 @@ impl Bug {
                 S::MissedKeyNotCertified => &["missed"],
                 S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
                 S::ReplayBlind => &["total"],
+                S::RefusedKeepsResult => &["outcome"],
                 S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
             },
         }
@@ -213,6 +216,11 @@ impl Bug {
                 "checkpoints"
             }
             Bug::Order(order::Bug::ProbeSkipsLog) => "probes",
+            Bug::Order(
+                order::Bug::LogIgnoresDisk | order::Bug::OneCheckpointCounted | order::Bug::SpaceNotTold,
+            )
+            | Bug::Store(store::Bug::RefusedKeepsResult)
+            | Bug::Cache(cache::Bug::HalfTransaction) => crate::plan::small_disks::SMALL_DISKS,
             Bug::Order(order::Bug::LagNotTold | order::Bug::LagNotRelayed) => "floods",
             Bug::Order(order::Bug::FixedCheckpointInterval | order::Bug::ReplayDropsEntry) => "large-cache",
             Bug::Order(order::Bug::LeaseByCommit | order::Bug::UnfinishedEntryExpires) => "rebuild",

@@ -67,6 +67,8 @@ pub struct Client {
     pub(crate) unread: usize,
     /// The most that an answer may take in this turn.
     pub(crate) spare_bytes: u64,
+    /// Set while `EXEC` runs on the primary.
+    pub(crate) rollback: Option<crate::server::Rollback>,
     /// The memory of its subscriptions and watched keys, at the most.
     pub(crate) listed_bytes: u64,
     /// True while the client must read its answers before its next command can run.
@@ -126,6 +128,8 @@ pub(crate) struct Queued {
     /// True if any queued command may increase memory use.
     pub grows: bool,
     pub may_write: bool,
+    /// True if a queued command may change the connection, as `SUBSCRIBE` and `HELLO` do.
+    pub changes_connection: bool,
 }
 
 /// The condition that a blocked command is waiting for.
@@ -183,6 +187,7 @@ impl Client {
             earlier_entry: Index::ZERO,
             out: Reply::default(),
             spare_bytes: u64::MAX,
+            rollback: None,
             listed_bytes: 0,
             depends_on: 0,
             input: Pipeline::default(),

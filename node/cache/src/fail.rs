@@ -17,6 +17,11 @@ impl Fail {
     pub fn arity(command: &str) -> Fail {
         Fail::from(format!("ERR wrong number of arguments for '{command}' command"))
     }
+
+    /// The error of an `EXEC` that has changed nothing, because of this error.
+    pub fn discards_transaction(&self) -> Fail {
+        Fail::from(format!("EXECABORT Transaction discarded because of: {}", self.0))
+    }
 }
 
 impl From<String> for Fail {

@@ -18,6 +18,7 @@ pub(crate) mod scripts;
 pub use moving::RESUME;
 pub(crate) use moving::Resuming;
 pub use replies::{End, Sent, Then};
+pub(crate) use transaction::Rollback;
 
 use crate::args::{Args, Pipeline, is};
 use crate::batch::Message;
@@ -36,7 +37,7 @@ use crate::users::{Context, DEFAULT, Users};
 use crate::value::Blob;
 use crate::zoo::{self, Bug};
 use clock::Clock;
-use plait_base::{Budget, Draws, Index, Mono, Now};
+use plait_base::{Budget, Draws, Headroom, Index, Mono, Now};
 use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -45,6 +46,8 @@ use std::time::Duration;
 const SHORT_ANSWER_BYTES: usize = 16;
 /// The uncommitted changes may have one such part of the cluster's lowest budget.
 const OPEN_PARTS: u64 = 64;
+/// They may also have only one such part of the disks' headroom.
+const OPEN_HEADROOM_PARTS: u64 = 16;
 
 /// Role of this node in the cache.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -110,6 +113,9 @@ pub struct Server {
     pub facts: Facts,
     /// The budget of the node's memory.
     pub budget: Budget,
+    /// The headroom of the disks, and the memory that the keys took when it was set.
+    headroom: Headroom,
+    used_at_headroom: u64,
     /// For each follower, the last log entry on its disk; `None` if the follower does not answer.
     pub followers: [Option<Index>; 2],
     /// True if a client has requested a new primary with `FAILOVER`. The caller resets this flag.
@@ -160,6 +166,8 @@ impl Server {
             measures: Measures::default(),
             facts: Facts::default(),
             budget: Budget::default(),
+            headroom: Headroom::default(),
+            used_at_headroom: 0,
             followers: [None; 2],
             wants_failover: false,
             role: Role::Replica,
@@ -297,7 +305,8 @@ impl Server {
         self.measures.rate.note(now.mono, self.stats.commands);
         self.stats.peak = self.stats.peak.max(Server::used_memory(cache));
         self.refresh(cache);
-        cache.open_bytes_max = self.budget.part(OPEN_PARTS).min(OPEN_BYTES_MAX as u64) as usize;
+        let on_disk = self.headroom.bytes.max(self.headroom.reserve_bytes) / OPEN_HEADROOM_PARTS;
+        cache.open_bytes_max = self.budget.part(OPEN_PARTS).min(on_disk).min(OPEN_BYTES_MAX as u64) as usize;
         self.is_exhausted = self.budget.is_exhausted() && (self.is_exhausted || !self.budget.is_freeing());
         self.scripts.compiled_bytes_max = self.budget.part(scripts::COMPILED_PARTS);
         let own_time = self.clock.read(now, cache.time());
@@ -438,7 +447,7 @@ impl Server {
             if is(&args[0], "exec") && client.queued.take().is_some() {
                 // `EXEC` was refused and has not run, so the transaction ends here.
                 self.unwatch(cache, client);
-                fail = Fail::from(format!("EXECABORT Transaction discarded because of: {}", fail.0));
+                fail = fail.discards_transaction();
             } else if let Some(queued) = client.queued.as_mut().filter(|_| refused) {
                 queued.failed = true;
             }
@@ -458,6 +467,7 @@ impl Server {
         let begin = (cx.server.measures.stopwatch)();
         let start = out.bytes.len();
         let mut done = cx.admit_memory(row, args).and_then(|()| (row.run)(cx, args, out));
+        done = done.and_then(|()| cx.admit_transaction(row));
         if out.is_too_large()
             && row.has(flag::READ)
             && !row.has(flag::WRITE)
@@ -557,6 +567,7 @@ impl Server {
         let start = out.bytes.len();
         let admitted = cx.server.admit(cx.client, cx.role, args);
         if let Err(fail) = admitted.and_then(|row| Server::perform(cx, row, args, out)) {
+            cx.note_failure(&fail);
             cx.server.fail(&fail, out, start);
         }
     }

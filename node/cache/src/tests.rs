@@ -14,6 +14,7 @@ mod reference;
 mod replica;
 mod replies;
 mod scripts;
+mod transactions;
 mod undo;
 
 pub(crate) use pair::Pair;

@@ -33,4 +33,6 @@ plait_base::planted_bugs! {
     MovedCommandRepeated,
     /// A checkpoint adds the keys that have changed since the newer checkpoint to the older one.
     ChangedKeysMissed,
+    /// A transaction goes on after one of its commands was refused for want of memory or disk space.
+    HalfTransaction,
 }

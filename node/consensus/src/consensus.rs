@@ -153,6 +153,9 @@ impl Consensus {
         /// Reports that two checkpoints of this node cover all entries before the index `below`. A later tick removes
         /// these entries from the log, once no other member needs them.
         fn cut(&mut self, below: Index);
+        /// Limits [`log_closed_bytes`](Self::log_closed_bytes), as far as entries are kept for other members and files for
+        /// reuse. The caller must keep the rest within that limit.
+        fn limit_log_on_disk(&mut self, bytes_max: u64);
         /// Reports that the caller has pinned the state at entry `at`, so that the state can be offered as a
         /// snapshot. `None` means that the caller has released the state.
         fn snapshot_prepared(&mut self, at: Option<Index>);
@@ -207,6 +210,8 @@ impl Consensus {
         fn log_bytes(&self) -> u64;
         /// Size of the entries after `index`, in bytes.
         fn log_bytes_after(&self, index: Index) -> u64;
+        /// Size of the log's files that a cut at its end would free, in bytes.
+        fn log_closed_bytes(&self) -> u64;
         /// The memory that the log takes, in bytes.
         fn log_memory_bytes(&self) -> u64;
         /// Total size of the entries appended after this node's startup checkpoint, in bytes. The value never

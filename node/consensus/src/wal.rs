@@ -24,6 +24,7 @@
 mod describe;
 mod record;
 mod recover;
+mod scan;
 mod state;
 mod witness;
 
@@ -114,6 +115,10 @@ struct Segment {
     top: Index,
 }
 
+fn closed_bytes(segments: &[Segment]) -> u64 {
+    segments.iter().rev().skip(1).map(|segment| segment.bytes).sum()
+}
+
 /// An obsolete segment. It can be reused or removed once the record with sequence number `after` is on disk.
 #[derive(Debug, Clone)]
 struct Retired {
@@ -137,6 +142,10 @@ pub struct Wal {
     retired: Vec<Retired>,
     /// Unused segment files of size `segment_bytes`, ready for reuse.
     spares: Vec<u32>,
+    /// Size of the files of the segments in use, without the last one.
+    closed_bytes: u64,
+    /// The space that those may take on the disk. Spares are kept only within it, but for one.
+    pub disk_bytes_max: u64,
     file_next: u32,
     /// Sequence number (`sequence`) and checksum (`link`) of the last written record.
     sequence: u64,
@@ -165,6 +174,8 @@ impl Wal {
             segments: Vec::new(),
             retired: Vec::new(),
             spares: Vec::new(),
+            closed_bytes: 0,
+            disk_bytes_max: u64::MAX,
             file_next: 1,
             sequence: 0,
             link: 0,
@@ -275,6 +286,7 @@ impl Wal {
         let after = self.sequence;
         let gone = self.segments.drain(..keep_from);
         self.retired.extend(gone.map(|s| Retired { file: s.file, bytes: s.bytes, after }));
+        self.closed_bytes = closed_bytes(&self.segments);
     }
 
     /// Sequence number of the last written record. It is on disk once all operations so far have been persisted.
@@ -321,6 +333,11 @@ impl Wal {
     /// Total size of the segments in use, including segment headers and replaced entries.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.used).sum()
+    }
+
+    /// Size of the files that a cut at the end of the log would free.
+    pub fn closed_bytes(&self) -> u64 {
+        self.closed_bytes
     }
 
     /// Writes a group of records, with adjacent writes in each segment. Returns the locations of its entries.
@@ -409,6 +426,7 @@ impl Wal {
             used: HEAD_BYTES as u64,
             top: Index::ZERO,
         });
+        self.closed_bytes = closed_bytes(&self.segments);
         head.encode()
     }
 
@@ -422,7 +440,9 @@ impl Wal {
                 ops.push(Op::Remove { file: File::Segment(gone.file) });
             }
         }
-        let kept = self.spares.len().min(SPARE_SEGMENTS_MAX.max(self.segments.len()));
+        let fitting = (self.disk_bytes_max.saturating_sub(self.closed_bytes) / self.segment_bytes).max(1);
+        let wanted = SPARE_SEGMENTS_MAX.max(self.segments.len());
+        let kept = (self.spares.len().min(wanted) as u64).min(fitting) as usize;
         ops.extend(self.spares.drain(kept..).map(|file| Op::Remove { file: File::Segment(file) }));
     }
 }

@@ -110,4 +110,10 @@ plait_base::planted_bugs! {
     FixedCheckpointInterval,
     /// A start that reads its log in parts loses the last entry of each part.
     ReplayDropsEntry,
+    /// The log keeps its usual bounds, however little space its disk has.
+    LogIgnoresDisk,
+    /// The disk budget counts one checkpoint, although a node keeps two.
+    OneCheckpointCounted,
+    /// A node does not tell the others how much space its disk has.
+    SpaceNotTold,
 }

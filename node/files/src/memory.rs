@@ -27,6 +27,11 @@ impl Change {
 }
 
 impl Tree {
+    /// The size of all chunks that files refer to.
+    pub fn contents_bytes(&self) -> u64 {
+        self.shown.bytes
+    }
+
     pub fn memory_bytes(&self) -> u64 {
         let tables = &self.tables;
         let rows = tables.inodes.len()

@@ -16,7 +16,7 @@ const CONNECTION_BYTES: u64 = 256 << 10;
 const LEAST_BYTES: u64 = 64 << 20;
 
 pub fn budget(config: &Config) -> Budget {
-    let neighbours = if config.listen.peers.starts_with("https:") { 1 } else { config.nodes as u64 };
+    let neighbours = config.nodes_on_machine() as u64;
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
     match config.host.memory_bytes_max.or_else(|| derived(read, neighbours)) {
         None | Some(0) => Budget::default(),

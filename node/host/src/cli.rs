@@ -6,6 +6,7 @@ use crate::debug;
 use crate::disk::checkpoints::{Bounds, SledCheckpoints};
 use crate::disk::contents::Packs;
 use crate::disk::file::{FileDisk, Mode};
+use crate::disk::space::SharedDisk;
 use crate::disk::{Checkpoints, Contents, Files, Report};
 use crate::drive::{Probe, of_this_process, run_node};
 use crate::exit::Exit;
@@ -109,7 +110,7 @@ pub fn main(upgrader: Upgrader) -> i32 {
     let last_words = args.last_words.clone();
     let exit = dispatch(args, upgrader);
     if exit != Exit::Done {
-        eprintln!("plait-node: {exit}");
+        crate::lines::to_stderr(format_args!("plait-node: {exit}"));
     }
     if let Some(path) = last_words {
         write_last_words(&path, &exit);
@@ -123,7 +124,7 @@ fn write_last_words(path: &Path, exit: &Exit) {
         "pid": std::process::id(), "code": exit.code(), "why": exit.to_string(),
     });
     if let Err(error) = std::fs::write(path, words.to_string()) {
-        eprintln!("plait-node: {} can't be written: {error}", path.display());
+        crate::lines::to_stderr(format_args!("plait-node: {} can't be written: {error}", path.display()));
     }
 }
 
@@ -303,7 +304,7 @@ fn release_bug() -> bool {
         use plait_replica::consensus_zoo::{Bug, set};
         set(Bug::ALL.iter().copied().find(|bug| bug.name() == name));
         plait_replica::tree::zoo::set(plait_replica::tree::zoo::Bug::parse(&name));
-        eprintln!("plait-node: PLAIT_ZOO={name}: this node has a planted bug");
+        crate::lines::to_stderr(format_args!("plait-node: PLAIT_ZOO={name}: this node has a planted bug"));
         return name == "NoSync";
     }
     false
@@ -350,9 +351,9 @@ fn run(mut config: Config, lifeline: bool) -> Exit {
     if let Exit::BadEntry { index, .. } = &exit
         && let Err(error) = ended::note(&config.data_dir, *index)
     {
-        eprintln!(
+        crate::lines::to_stderr(format_args!(
             "plait-node: which entry ended this process can't be noted: {error}; the next start tries it again"
-        );
+        ));
     }
     let exit = match exit {
         Exit::Reseed(why) => aside::reseed(&config, why),
@@ -363,7 +364,12 @@ fn run(mut config: Config, lifeline: bool) -> Exit {
 }
 
 fn run_on(config: Config, lines: Lines, lifeline: bool) -> Exit {
+    let disk = SharedDisk::of(&config);
     let (report, done) = Report::new();
+    let report = report.with_floor(disk.floor_bytes());
+    if let Err(error) = disk.watch(report.clone()) {
+        return dir::unfit(&config.data_dir, &error);
+    }
     let (files, checkpoints, contents) = match open_disks(&config, release_bug(), report) {
         Ok(disks) => disks,
         Err(exit) => return exit,

@@ -174,6 +174,8 @@ pub struct Host {
     pub cores: usize,
     /// The budget for the node's memory; 0 means none. `None` derives it from the machine.
     pub memory_bytes_max: Option<u64>,
+    /// The most that the node's directory may take; 0 means its share of the disk.
+    pub disk_bytes_max: u64,
     pub inbox_max: usize,
     pub wake_inputs_max: usize,
     pub disk_queue_bytes_max: u64,
@@ -211,6 +213,7 @@ impl Default for Host {
         Host {
             cores: 0,
             memory_bytes_max: None,
+            disk_bytes_max: 0,
             inbox_max: 4096,
             wake_inputs_max: 4096,
             disk_queue_bytes_max: 64 << 20,
@@ -350,6 +353,11 @@ fn hint(near: &Option<String>) -> String {
 }
 
 impl Config {
+    /// The number of nodes that share this machine's memory and disk.
+    pub fn nodes_on_machine(&self) -> usize {
+        if self.listen.peers.starts_with(HTTPS) { 1 } else { self.nodes }
+    }
+
     /// Reads a file's text and then the `--set` flags, and checks that nothing is missing.
     pub fn read(text: &str, sets: &[String]) -> Result<Config, Error> {
         let mut config = Config::default();

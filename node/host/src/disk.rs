@@ -11,6 +11,7 @@ pub mod fault;
 pub mod file;
 mod path_watch;
 mod power;
+pub mod space;
 
 use plait_base::{Bytes, Digest, contents as base, disk, kv};
 use std::sync::Arc;
@@ -39,22 +40,30 @@ pub enum Done {
     },
     Checkpoint(kv::Answer),
     Contents(base::Answer),
+    Space(plait_replica::Space),
 }
 
 /// Sends a disk's reports to the node. The channel is unbounded, but holds at most one report for each piece
 /// of queued work. That work is limited: log writes to `disk_queue_bytes_max`, checkpoints to one step at a
-/// time.
+/// time, and measurements to ten a second.
 #[derive(Debug, Clone)]
 pub struct Report {
     sender: mpsc::UnboundedSender<Done>,
     /// All storage that reports to one node is on one disk, and has the same faults.
     injected: fault::Injected,
+    /// Checkpoints and packs leave so much of that disk free.
+    floor_bytes: u64,
 }
 
 impl Report {
     pub fn new() -> (Report, mpsc::UnboundedReceiver<Done>) {
         let (sender, receiver) = mpsc::unbounded_channel();
-        (Report { sender, injected: fault::Injected::default() }, receiver)
+        (Report { sender, injected: fault::Injected::default(), floor_bytes: 0 }, receiver)
+    }
+
+    /// See [`space::SharedDisk::floor_bytes`].
+    pub fn with_floor(self, floor_bytes: u64) -> Report {
+        Report { floor_bytes, ..self }
     }
 
     /// Sends a report. It is dropped if the node has ended.

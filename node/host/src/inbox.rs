@@ -127,6 +127,7 @@ pub struct Account {
     pub receiving: Option<plait_replica::Receiving>,
     pub state_bytes: u64,
     pub memory: Option<plait_replica::MemoryStatus>,
+    pub space: Option<plait_replica::SpaceStatus>,
     pub peers: [PeerAccount; 3],
     pub disk: crate::disk::Figures,
     pub requests: u64,
@@ -349,6 +350,7 @@ impl TryFrom<Done> for Input {
             Done::Read { token, found } => Ok(Input::ReadDone { token, found }),
             Done::Checkpoint(answer) => Ok(Input::Checkpoint(answer)),
             Done::Contents(answer) => Ok(Input::Contents(answer)),
+            Done::Space(space) => Ok(Input::Space(space)),
             Done::DirectoryGone { why } => Err(why),
         }
     }

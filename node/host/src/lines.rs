@@ -113,18 +113,18 @@ fn write(mut file: Option<Rotated>, messages: Receiver<Message>) {
                 let failed = file.as_mut().and_then(|file| file.line(&line).err());
                 if let Some(error) = failed {
                     // The node continues without this file. Its latest events are still in memory.
-                    eprintln!(
+                    to_stderr(format_args!(
                         "events.ndjson can't be written: {error}; events are kept in memory only from here on"
-                    );
+                    ));
                     file = None;
                 }
             }
             Message::Loss(loss) => {
                 if let Some(Err(error)) = file.as_ref().map(|file| write_loss(&file.path, &loss)) {
-                    eprintln!(
+                    to_stderr(format_args!(
                         "the list of the cache's undone writes of term {} can't be written: {error}",
                         loss.term
-                    );
+                    ));
                 }
             }
             Message::Log(bytes) => {
@@ -204,6 +204,11 @@ impl Rotated {
         *self = Rotated::open(&self.path, self.rotation)?;
         Ok(())
     }
+}
+
+/// Prints a line. Unlike `eprintln!`, it does not panic if the standard error is a file on a full disk.
+pub(crate) fn to_stderr(line: std::fmt::Arguments<'_>) {
+    let _ = writeln!(io::stderr(), "{line}");
 }
 
 #[cfg(test)]

@@ -123,6 +123,20 @@ impl Scrape<'_> {
         for (name, value, help) in gauges {
             text.one(name, "gauge", help, value);
         }
+        if let Some(space) = self.account.space {
+            text.one(
+                "disk_share_bytes",
+                "gauge",
+                "the most that this node's directory may take",
+                space.share,
+            );
+            text.one(
+                "disk_available_bytes",
+                "gauge",
+                "what the data may still take of that",
+                space.available,
+            );
+        }
         let counters: [(&str, u64, &str); 18] = [
             ("local_commits_total", c.local_commits, "write-sets of this node that were certified"),
             (

@@ -58,6 +58,8 @@ pub enum Input {
     Checkpoint(kv::Answer),
     /// An answer from the storage for file contents.
     Contents(contents::Answer),
+    /// A measurement of the node's directory and its disk. A node that gets none does not limit its use of the disk.
+    Space(crate::Space),
     Request {
         ticket: Ticket,
         session: SessionId,

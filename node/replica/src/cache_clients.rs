@@ -405,6 +405,8 @@ impl Replica {
     }
 
     fn begin_step(&mut self, now: Now, may_serve: bool) -> CacheStep {
+        // The last step may have added keys.
+        self.tend_space(now);
         let hands_over = self.hands_over();
         let (limits, clients) = (&self.config.limits, &mut self.cache_clients);
         // If another node is the leader, there is no point in letting commands wait on this node. On the leader, they
@@ -436,6 +438,7 @@ impl Replica {
             budget: limits.step_work_max,
             share: clients.paused_until.is_none().then_some(share),
             batch_bytes_max: limits.cache_batch_bytes,
+            headroom: self.disk.headroom,
         };
         CacheStep {
             lent: self.rooms.cache.state.lend(),

@@ -46,6 +46,7 @@ pub(crate) struct Terms {
     /// Budget for the clients; `None` if the cache has used up its share of the node's time.
     pub share: Option<u32>,
     pub batch_bytes_max: usize,
+    pub headroom: plait_base::Headroom,
 }
 
 /// The results of a step, apart from its changes to the keys.
@@ -85,6 +86,7 @@ impl CacheStep {
     /// Does the work. Call it once. A script or transaction that has used up its budget gets another one as long
     /// as `goes_on` returns true. Scripts need all steps of a node to run on the same thread.
     pub fn run(&mut self, goes_on: impl FnMut() -> bool) {
+        self.server.set_headroom(&self.lent.cache, self.terms.headroom);
         self.take_arrivals();
         self.follow_log();
         let Terms { now, mode, may_serve, ticked, refuses_until, budget, .. } = self.terms;

@@ -186,7 +186,9 @@ pub(crate) fn append_rows(generation: u64, rows: &[(Bytes, Option<Bytes>)], plai
 
 impl Replica {
     fn is_checkpoint_due(&mut self) -> bool {
-        if self.is_log_too_long() && !self.rooms.cache.state.is_inside_large_wave() {
+        if (self.is_log_too_long() || self.is_disk_crowding())
+            && !self.rooms.cache.state.is_inside_large_wave()
+        {
             self.checkpoints.settling = true;
             return true;
         }
@@ -209,7 +211,8 @@ impl Replica {
             && !self.rooms.cache.state.is_inside_large_wave()
     }
 
-    /// At a tick: asks for the checkpoints of an idle node, and for those that free the memory of a dropped table.
+    /// At a tick: asks for the checkpoints of an idle node, and for those that free the memory or the disk space of
+    /// removed data.
     pub(crate) fn tick_checkpoints(&mut self) {
         // A node that serves has heard which entries the others still need.
         if self.state == State::Synced
@@ -223,7 +226,9 @@ impl Replica {
         self.checkpoints.ticks = (self.checkpoints.ticks + 1) % IDLE_TICKS;
         if self.checkpoints.ticks == 0
             && !self.checkpoints.is_busy()
-            && self.rooms.store.state.dropped_bytes() >= bytes
+            && (self.rooms.store.state.dropped_bytes() >= bytes
+                || self.checkpoints.growth.has_shrunk(bytes)
+                || self.should_retry_checkpoint())
         {
             (self.checkpoints.wanted, self.checkpoints.settling) = (true, true);
         }
@@ -273,7 +278,9 @@ impl Replica {
         }
         let grown = self.consensus.log_appended_bytes().saturating_sub(self.checkpoints.log_bytes_at_last);
         // While writers wait, the log stands still, and the checkpoint must hurry most.
-        let grown = if self.checkpoints.run.is_some() && self.is_log_too_long() { u64::MAX } else { grown };
+        let must_hurry =
+            self.checkpoints.run.is_some() && (self.is_log_too_long() || self.is_disk_crowding());
+        let grown = if must_hurry { u64::MAX } else { grown };
         let cache_bytes = self.checkpoints.growth.cache_bytes;
         if let Some(op) = self
             .checkpoints
@@ -300,7 +307,8 @@ impl Replica {
         self.checkpoints.log_bytes_at_last = self.consensus.log_appended_bytes();
         self.checkpoints.plain_bytes_peak = 0;
         self.checkpoints.growth.begin_interval();
-        self.checkpoints.run = Some(Run::new(number, pinned, over));
+        let waste_bytes = self.disk.waste_bytes(self.config.limits.checkpoint_log_bytes);
+        self.checkpoints.run = Some(Run::new(number, pinned, over, waste_bytes));
         self.checkpoint(kv::Op::Begin { generation: number, over: over.map(|g| g.number) });
         self.event(Event::CheckpointBegun { generation: number, seqno });
     }

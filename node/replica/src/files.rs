@@ -129,20 +129,23 @@ impl Replica {
             || self.config.limits.budget.is_exhausted() && !self.holds_writers(now, Room::Files);
         // Readers take locks too, so a full share does not refuse them.
         let locks = matches!(request, Request::Change { change: Change::Lock { .. }, .. });
-        if may_grow && self.tree().is_memory_full() || (may_grow || locks) && is_exhausted() {
+        let is_full = || self.tree().is_memory_full() || self.disk.headroom.is_full();
+        if may_grow && is_full() || (may_grow || locks) && is_exhausted() {
             self.tell(ticket, Reply::Files(Err(Errno::NoSpace)));
         } else if self.holds_writers(now, Room::Files) || !self.files.held.is_empty() {
             self.files.held.push_back((ticket, request));
         } else {
             self.serve_files(now, ticket, request);
+            // The next write is admitted with this one counted.
+            self.tend_space(now);
         }
     }
 
-    /// Starts the changes that have waited for a checkpoint, once they may.
+    /// Starts the changes that have waited for a checkpoint, once they may. They are admitted again.
     pub(crate) fn start_held_changes(&mut self, now: Now) {
         if !self.files.held.is_empty() && !self.holds_writers(now, Room::Files) {
             for (ticket, request) in std::mem::take(&mut self.files.held) {
-                self.serve_files(now, ticket, request);
+                self.start_files(now, ticket, request);
             }
         }
     }

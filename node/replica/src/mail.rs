@@ -9,6 +9,7 @@ use crate::event::Event;
 use crate::files::contents::Message as Contents;
 use crate::node::Replica;
 use crate::row_queues::Message as RowQueues;
+use crate::space::SpaceReport;
 use crate::transfer::Message as Transfer;
 use plait_base::{Bytes, Now, PROTOCOL, Reader, Slot, Writer, codec};
 use plait_consensus::Envelope;
@@ -22,8 +23,8 @@ pub enum Frame {
     Snapshot(Transfer),
     Contents(Contents),
     RowQueues(RowQueues),
-    /// Whether the sender's checkpoints lag. From protocol 9 on.
-    Lag(bool),
+    /// Whether the sender's checkpoints lag. From protocol 9 on. Release 0.3.0 sends no report, and ignores its bytes.
+    Lag(bool, Option<SpaceReport>),
 }
 
 const CONSENSUS: u8 = 1;
@@ -44,7 +45,7 @@ impl Frame {
             Frame::Consensus(envelope) => envelope.size(),
             Frame::Snapshot(message) => message.size(),
             Frame::Contents(message) => message.size(),
-            Frame::RowQueues(_) | Frame::Lag(_) => 0,
+            Frame::RowQueues(_) | Frame::Lag(..) => 0,
         };
         let mut w = Writer::with_capacity(size);
         w.u16(protocol);
@@ -53,7 +54,12 @@ impl Frame {
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
             Frame::Contents(message) => message.encode(w.u8(CONTENTS)),
             Frame::RowQueues(message) => message.encode(w.u8(ROW_QUEUES)),
-            Frame::Lag(lags) => _ = w.u8(LAG).bool(*lags),
+            Frame::Lag(lags, report) => {
+                w.u8(LAG).bool(*lags);
+                if let Some(report) = report {
+                    w.varint(report.capacity).bool(report.is_crowded);
+                }
+            }
         }
         Frame::seal(w)
     }
@@ -93,7 +99,10 @@ impl Frame {
             SNAPSHOT => Frame::Snapshot(Transfer::decode(r, bytes)?),
             CONTENTS => Frame::Contents(Contents::decode(r, bytes)?),
             ROW_QUEUES => Frame::RowQueues(RowQueues::decode(r)?),
-            LAG => Frame::Lag(r.bool()?),
+            LAG => match r.bool()? {
+                lags if r.left() == 0 => Frame::Lag(lags, None),
+                lags => Frame::Lag(lags, Some(SpaceReport { capacity: r.varint()?, is_crowded: r.bool()? })),
+            },
             part => return Err(codec::Error::Tag { what: "a part of a node", tag: part.into() }),
         })
     }
@@ -102,7 +111,7 @@ impl Frame {
     pub fn messages(&self) -> &[plait_consensus::Message] {
         match self {
             Frame::Consensus(envelope) => &envelope.messages,
-            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) | Frame::Lag(_) => &[],
+            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) | Frame::Lag(..) => &[],
         }
     }
 }
@@ -116,7 +125,7 @@ impl Replica {
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),
             Ok(Frame::Contents(message)) => self.contents_received(now, from, message),
             Ok(Frame::RowQueues(message)) => self.row_queues_received(now, from, message),
-            Ok(Frame::Lag(lags)) => self.lag_received(now, from, lags),
+            Ok(Frame::Lag(lags, report)) => self.lag_received(now, from, lags, report),
             Err(why) => self.event(Event::FrameRefused { from, why: why.to_string() }),
         }
     }
@@ -130,7 +139,7 @@ mod tests {
 
     const N1: Slot = Slot::ALL[0];
 
-    fn frames() -> [Frame; 6] {
+    fn frames() -> [Frame; 7] {
         let (from, messages) =
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
@@ -141,7 +150,8 @@ mod tests {
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),
             Frame::Contents(content),
-            Frame::Lag(true),
+            Frame::Lag(true, None),
+            Frame::Lag(false, Some(SpaceReport { capacity: 300 << 20, is_crowded: true })),
             Frame::RowQueues(RowQueues::ToLeader(Letter::Ask { txn: 4, number: 2, rows })),
             Frame::RowQueues(RowQueues::ToLeader(Letter::Alive { txns: vec![(4, None), (5, Some(4))] })),
         ]

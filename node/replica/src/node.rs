@@ -63,6 +63,7 @@ pub struct Replica {
     pub(crate) heard: Heard,
     pub(crate) purging: crate::purge::Purging,
     pub(crate) lag: crate::lag::Lag,
+    pub(crate) disk: crate::space::DiskBudget,
     pub(crate) agreement: crate::versions::Agreement,
     pub(crate) state: State,
     pub(crate) out: Vec<Output>,
@@ -181,6 +182,7 @@ impl Replica {
             heard: Heard::default(),
             purging: Default::default(),
             lag: Default::default(),
+            disk: Default::default(),
             agreement: Default::default(),
             state: State::Initialized,
             out: events.into_iter().map(Output::Event).collect(),
@@ -208,7 +210,7 @@ impl Replica {
         match input {
             Input::Tick => self.tick(now),
             Input::Recv { .. } if self.refused_entry.is_some() => {}
-            Input::Recv { lane: Lane::Bulk, .. } if self.has_backlog() => {}
+            Input::Recv { lane: Lane::Bulk, .. } if self.has_backlog() || self.is_disk_overrun() => {}
             Input::Recv { from, lane: _, bytes } => {
                 self.heard.from(from, now);
                 self.received(now, from, &bytes);
@@ -230,10 +232,14 @@ impl Replica {
                 self.collecting |= self.config.limits.budget.is_freeing();
             }
             Input::Contents(answer) => self.contents_answered(now, answer),
+            Input::Space(space) => {
+                self.disk.measure(space, self.files.contents.unwritten_bytes());
+                self.tend_space(now);
+            }
             Input::Request { ticket, session, request } => self.asked(now, ticket, session, request),
             Input::Interrupt { session } => self.interrupt(session),
             Input::Closed { session } => {
-                self.close_session(session);
+                self.client_left(session);
                 self.sessions.forget_revoked(session);
                 self.backup_closed(session);
                 self.cache_input(now, session, CacheInput::Closed);
@@ -299,6 +305,7 @@ impl Replica {
             self.follow_versions();
             self.tend_lag(now, false);
             self.start_held_changes(now);
+            self.order_parked(now);
             self.run_sessions(now);
             self.run_cache(now);
             self.propose_for_rooms(now);

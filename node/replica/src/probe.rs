@@ -21,6 +21,8 @@ const ROW_BYTES: u64 = 64;
 pub enum ProbeFailure {
     #[error("the memory of the SQL store is full (error 1114)")]
     MemoryFull,
+    #[error("the disks of a majority are full")]
+    DiskFull,
     #[error("connection {connection} holds FLUSH TABLES WITH READ LOCK")]
     ReadLocked { connection: i64 },
     #[error("{why}")]
@@ -52,6 +54,9 @@ impl Replica {
 
     /// Returns the round of the read index for which the probe waits.
     fn admit_probe(&mut self, room: Room) -> Result<u64, ProbeFailure> {
+        if self.disk.headroom.is_full() {
+            return Err(ProbeFailure::DiskFull);
+        }
         if room == Room::Store {
             self.admit_row()?;
         }

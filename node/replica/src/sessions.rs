@@ -3,6 +3,7 @@
 //! A session that may not read yet waits a limited time for a lease or for the read index. Each reply goes to
 //! `replies`, which holds the reply until the position it depends on is stable.
 
+mod ordering;
 mod revoking;
 
 use crate::api::{Output, Refusal, Reply, SessionId, Ticket};
@@ -10,7 +11,7 @@ use crate::event::Event;
 use crate::locks::OWN_SESSION;
 use crate::node::Replica;
 use crate::replies::{Held, NO_LEADER};
-use plait_base::{Bytes, Index, Mono, Now, Outcome, ProposalId, Room, Seqno};
+use plait_base::{Index, Mono, Now, Outcome, ProposalId, Room, Seqno};
 use plait_consensus::Reads;
 use plait_consensus::zoo::{self, Bug};
 use plait_sql::{Context, Counts, Error, Others, Process, Progress, Request, Session, Traffic};
@@ -58,6 +59,8 @@ pub(crate) struct Client {
     since: Mono,
     /// The time at which its transaction or request began.
     began: Mono,
+    /// True if its client has gone. It ends as soon as its statement is undone or complete.
+    is_orphan: bool,
 }
 
 impl Client {
@@ -83,7 +86,7 @@ pub(crate) struct Sessions {
     long: VecDeque<SessionId>,
     /// Closed sessions whose transactions are too large to be freed inside the machine.
     pub closed: Vec<(SessionId, Box<Client>)>,
-    ordering: BTreeMap<u64, SessionId>,
+    ordering: ordering::Ordering,
     /// Sessions that wait for a row lock, sorted by the time at which they stop waiting.
     waiting: BTreeSet<(Mono, SessionId)>,
     awaiting_lease: BTreeSet<SessionId>,
@@ -105,7 +108,7 @@ impl Sessions {
     /// Returns this node's applied position at the time when `id` was proposed; `None` if no session is waiting
     /// for that proposal.
     pub fn proposed_at(&self, id: ProposalId) -> Option<Seqno> {
-        let client = self.clients.get(self.ordering.get(&id.counter)?)?;
+        let client = self.clients.get(&self.ordering.session_of(id)?)?;
         (client.ordered == Some(id)).then_some(client.ordered_at)
     }
 
@@ -116,7 +119,7 @@ impl Sessions {
             lends: false,
             long: VecDeque::new(),
             closed: Vec::new(),
-            ordering: BTreeMap::new(),
+            ordering: Default::default(),
             waiting: BTreeSet::new(),
             awaiting_lease: BTreeSet::new(),
             awaiting_index: Vec::new(),
@@ -253,6 +256,7 @@ impl Replica {
                 began_at: Seqno::ZERO,
                 since: now.mono,
                 began: now.mono,
+                is_orphan: false,
             })
         });
         if !matches!(client.doing, Doing::Nothing) {
@@ -445,6 +449,17 @@ impl Replica {
         }
     }
 
+    /// Ends the session of a client that has gone. A statement that is half done is undone first.
+    pub(crate) fn client_left(&mut self, id: SessionId) {
+        match self.sessions.clients.get_mut(&id) {
+            Some(client) if client.session.is_half_done() => {
+                client.is_orphan = true;
+                self.interrupt(id);
+            }
+            _ => self.close_session(id),
+        }
+    }
+
     /// Removes a session and releases its row locks.
     pub(crate) fn close_session(&mut self, id: SessionId) {
         self.sessions.close(id);
@@ -452,39 +467,6 @@ impl Replica {
             self.local.queues.release(id.0);
         }
         self.call_waiting();
-    }
-
-    fn order(&mut self, now: Now, id: SessionId, op: Bytes) {
-        let (bytes, op) = (op.len() as u64, plait_store::Op::with_rules(op, self.versions().rules));
-        let commits = !plait_store::Op::is_piece(&op);
-        match self.consensus.propose(now, Room::Store, op) {
-            Ok(proposal) => {
-                self.counters.replicated += 1;
-                self.counters.replicated_bytes += bytes;
-                self.sessions.ordering.insert(proposal.counter, id);
-                let client = self.sessions.clients.get_mut(&id).expect("it ran a moment ago");
-                client.doing = Doing::Ordering;
-                client.ordered = commits.then_some(proposal).or(client.ordered);
-                client.ordered_at = self.rooms.store.state.applied();
-            }
-            Err(refusal) => {
-                let error = Error::from(Refusal::from(refusal));
-                self.sessions.clients.get_mut(&id).expect("it ran a moment ago").session.resume(Err(error));
-                self.sessions.run.push_back(id);
-            }
-        }
-    }
-
-    /// Passes the result of one of this node's proposals to the waiting session, which then continues.
-    pub(crate) fn resume(&mut self, id: ProposalId, verdict: Result<Verdict, Refusal>) {
-        self.counters.unknown += u64::from(matches!(verdict, Err(Refusal::Unknown { .. })));
-        let Some(session) = self.sessions.ordering.remove(&id.counter) else { return };
-        let Some(client) = self.sessions.clients.get_mut(&session) else { return };
-        if matches!(client.doing, Doing::Ordering) {
-            client.doing = Doing::Running;
-            client.session.resume(verdict.map_err(Error::from));
-            self.sessions.run.push_back(session);
-        }
     }
 
     /// Planted bug `AckBeforeApply`: a committed entry is answered as if it were certified and applied already.
@@ -529,12 +511,21 @@ impl Replica {
         hangup: bool,
     ) {
         let client = self.sessions.clients.get_mut(&id).expect("it ran a moment ago");
+        if client.is_orphan {
+            return self.close_session(id);
+        }
+
         client.doing = Doing::Held;
         if !client.session.busy() {
             client.since = now.mono;
         }
         let ticket = client.ticket;
-        let commit = client.ordered.filter(|_| reply.as_ref().is_ok_and(|r| r.seqno.is_some()));
+        let may_report_commit = match &reply {
+            Ok(reply) => reply.seqno.is_some(),
+            // The statements before the failed one have succeeded, so no refusal may replace this reply.
+            Err(error) => matches!(error, Error::After { .. }),
+        };
+        let commit = client.ordered.filter(|_| may_report_commit);
         let free = match commit {
             Some(_) => zoo::on(Bug::AckBeforeStable) || zoo::on(Bug::AckBeforeApply),
             None => zoo::on(Bug::ReadNotHeld),
@@ -542,6 +533,11 @@ impl Replica {
         // A reply that reports an unknown outcome is not held: it reveals no unstable data, and it must never be
         // replaced by a definite refusal.
         let unknown = reply.as_ref().is_err_and(|error| error.outcome() == Outcome::Unknown);
+        let reply = match reply {
+            // The results of the earlier statements may not be stable.
+            Err(Error::After { error, .. }) if unknown => Err(*error),
+            other => other,
+        };
         let held = Held { ticket, session: Some(id), commit, reply: Reply::Store(reply), hangup };
         if free || unknown {
             return self.reply(held);
@@ -603,7 +599,7 @@ impl Replica {
             }
         }
         self.sessions.open = 0;
-        self.sessions.ordering.clear();
+        self.sessions.ordering = Default::default();
         self.sessions.run.clear();
         self.sessions.long.clear();
         self.sessions.waiting.clear();

@@ -229,9 +229,9 @@ impl Cx<'_> {
         self.call.function.name.to_lowercase()
     }
 
-    /// Warns that the result would be too long, and returns NULL.
+    /// Reports that the result would be too long.
     fn too_long<'a>(&self) -> Evaluated<'a> {
-        Ok(too_long(&self.name(), self))
+        too_long(&self.name(), self)
     }
 
     /// Error 1210: an argument has a wrong value.
@@ -454,10 +454,14 @@ pub fn letters(arg: &Datum) -> Datum<'static> {
 /// by NULL with a warning, as in MySQL.
 pub const TEXT_BYTES_MAX: usize = 16 << 20;
 
-/// Warns that a result was too long, and returns NULL.
-pub fn too_long<'a>(name: &str, checks: &Checks) -> Datum<'a> {
+/// Reports that a result was too long. A write in strict mode fails, and anything else gets NULL with a warning.
+pub fn too_long<'a>(name: &str, checks: &Checks) -> Result<Datum<'a>, Error> {
     let message =
         format!("Result of {name}() was larger than max_allowed_packet ({TEXT_BYTES_MAX}) - truncated");
-    checks.warn("Warning", 1301, message);
-    Datum::Null
+    if checks.evaluates_definition() {
+        checks.warn("Warning", 1301, message);
+    } else {
+        checks.doubt(1301, "HY000", || message)?;
+    }
+    Ok(Datum::Null)
 }

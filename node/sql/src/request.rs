@@ -248,6 +248,12 @@ pub enum Step {
     },
 }
 
+impl Step {
+    pub(crate) fn writes(&self) -> bool {
+        matches!(self, Step::Insert { .. } | Step::Put { .. } | Step::Update { .. } | Step::Delete { .. })
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     To(Value),

@@ -150,7 +150,7 @@ impl Script {
     }
 
     /// Called when an action has succeeded. Drops its result if that is not for the client. Returns false in the middle of
-    /// a procedure's statement, whose results are not yet sorted out.
+    /// a statement, which can still fail.
     pub fn settle(&mut self, results: &mut Vec<StepResult>, vars: &mut Vars) -> bool {
         self.undo = None;
         let mut quiet = std::mem::take(&mut self.quiet);
@@ -162,7 +162,7 @@ impl Script {
             (*running, quiet) = (false, true);
         }
         results.pop_if(|result| quiet && matches!(result, StepResult::Done(_)));
-        self.call.as_ref().is_none_or(|(_, running)| !running)
+        self.actions.is_empty()
     }
 
     /// Called when an action has failed. `Ok` means that the script goes on: to drop a table that it could not fill,
@@ -181,6 +181,13 @@ impl Script {
         interpreter.failed(error, vars)?;
         self.call = Some((interpreter, false));
         Ok(())
+    }
+
+    /// True from the first step of CREATE TABLE … SELECT until the table is filled, or dropped again.
+    pub fn is_filling(&self) -> bool {
+        let is_part =
+            |action: &Action| matches!(action, Action::Script(Control::Fill { .. } | Control::Fail(_)));
+        self.undo.is_some() || self.actions.iter().any(is_part)
     }
 
     /// Ends the script early.

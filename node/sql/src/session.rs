@@ -5,6 +5,8 @@
 //! Invariant: every reply, even an error, names the newest position that it depends on. The caller holds the
 //! reply back until that position is stable. A transaction's writes are invisible to others until its
 //! operation is applied.
+//! Invariant: a statement has one outcome. Its results are provisional until its last action has succeeded, which includes
+//! its commit. Every failure passes through `go_on`, which drops them.
 //! Not here: leases, proposals and time-outs (replica).
 
 pub(crate) mod action;
@@ -37,6 +39,7 @@ use crate::session::vars::Vars;
 use job::Plan;
 pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
+use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue, op};
 use std::time::Duration;
 use work::Working;
@@ -244,6 +247,11 @@ impl Session {
         self.job.iter_mut().for_each(|job| job.interrupted = true);
     }
 
+    /// Returns whether half of a statement would stay if the session ended now.
+    pub fn is_half_done(&self) -> bool {
+        self.job.as_ref().is_some_and(|job| matches!(&job.plan, Plan::Sql(script) if script.is_filling()))
+    }
+
     /// Returns whether a request is in progress.
     pub fn busy(&self) -> bool {
         self.job.is_some()
@@ -331,6 +339,9 @@ impl Session {
                     return progress;
                 }
                 Flow::Fail(error) => {
+                    if !zoo::on(Bug::RefusedKeepsResult) {
+                        job.results.truncate(job.settled_results);
+                    }
                     job.lease_missed = None;
                     self.end_starving(&mut job);
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
@@ -417,6 +428,9 @@ impl Session {
             Plan::Sql(script) => script.settle(&mut job.results, &mut self.vars),
             Plan::One(_) => true,
         };
+        if between {
+            job.settled_results = job.results.len();
+        }
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
         }
@@ -436,6 +450,7 @@ impl Session {
     }
 
     fn answer(&mut self, job: &mut Job, rest: Rest) -> Flow {
+        job.settled_results = 0;
         let reply = Reply {
             results: std::mem::take(&mut job.results),
             seqno: job.seqno,
@@ -470,8 +485,8 @@ impl Session {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Begin(isolation)));
                 }
-                let isolation = isolation.unwrap_or_else(|| self.vars.take_isolation());
-                self.open(isolation);
+                let usual = self.vars.take_isolation();
+                self.open(isolation.unwrap_or(usual));
                 job.results.push(StepResult::Done(Done::default()));
                 Flow::Continue
             }
@@ -514,6 +529,7 @@ impl Session {
                             .into(),
                     });
                 }
+                self.vars.take_access_mode();
                 job.phase = Phase::Work(Working::new(work, Some(Txn::new(isolation)), 0, job.results.len()));
                 Flow::Continue
             }

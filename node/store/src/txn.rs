@@ -12,7 +12,7 @@ use crate::stored::Entry;
 use crate::table::{Table, TableId, TableInfo};
 use crate::zoo::{self, Bug};
 use crate::{key, names};
-use plait_base::Seqno;
+use plait_base::{Seqno, Sizing};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -536,8 +536,21 @@ impl Txn {
 
     /// The bytes by which the written rows of clients' tables are longer than those that they replace.
     pub fn growth(&self) -> u64 {
+        self.rows_bytes().saturating_sub(self.replaced_bytes)
+    }
+
+    /// The effect of its commit on the size of the clients' tables. A transaction that writes no row of them counts as a removal.
+    pub fn sizing(&self) -> Sizing {
+        match self.rows_bytes() {
+            bytes if bytes > self.replaced_bytes => Sizing::Grows,
+            bytes if bytes == self.replaced_bytes && bytes > 0 => Sizing::Keeps,
+            _ => Sizing::Shrinks,
+        }
+    }
+
+    fn rows_bytes(&self) -> u64 {
         let parts = self.tables.values().filter(|part| !names::is_hidden(part.info.name()));
-        parts.map(|part| part.rows_bytes).sum::<u64>().saturating_sub(self.replaced_bytes)
+        parts.map(|part| part.rows_bytes).sum()
     }
 
     /// Approximate size of the written keys and rows, in bytes.

@@ -77,4 +77,6 @@ plait_base::planted_bugs! {
     MissedKeyNotCertified,
     /// Each piece of a large write-set is certified and written as soon as it arrives.
     PiecesCommitAlone,
+    /// A statement that is refused at its commit reports its result before the error.
+    RefusedKeepsResult,
 }

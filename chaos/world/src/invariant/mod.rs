@@ -31,6 +31,7 @@ pub mod renewal;
 pub mod seats;
 pub mod silence;
 pub mod skew;
+pub mod space;
 pub mod stall;
 pub mod total;
 pub mod whole;
@@ -41,8 +42,8 @@ use std::fmt;
 
 /// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
 pub const NAMES: &str = "ack backup busy cache chain checkpoint commit cost count defect files gaps horizon ids kernel leader \
-    lease ledger linear list live log loss memory missed names objects open orders packs panic probe \
-    queue recovery refused renewal reseed seats silence skew stall total whole window";
+    lease ledger linear list live log loss memory missed names objects open orders outcome packs panic probe \
+    queue recovery refused renewal reseed seats silence skew space stall total whole window";
 
 /// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -82,6 +83,8 @@ pub struct Judge {
     pub has_faults: bool,
     /// True if the invariant `log` applies.
     pub bounds_log: bool,
+    /// True if the invariant `space` applies.
+    pub bounds_space: bool,
     /// `None` unless the invariant `cost` applies.
     pub costs: Option<cost::Costs>,
     /// True if the invariant `busy` bounds each wait. No client may then ask the cache to sleep.

@@ -10,12 +10,13 @@ mod kind;
 
 use self::kind::one;
 use super::floods::{FLOODS, LARGE_CACHE};
+use super::small_disks::SMALL_DISKS;
 use super::*;
 use crate::workload;
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 25] = [
+pub const PROFILES: [&str; 26] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -41,6 +42,7 @@ pub const PROFILES: [&str; 25] = [
     "attributes",
     LARGE_CACHE,
     "laggards",
+    SMALL_DISKS,
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -155,6 +157,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         LARGE_CACHE => super::floods::with_large_cache(plan),
         "attributes" => super::attributes::looking_up(plan),
         "laggards" => super::laggards::crashing(plan),
+        SMALL_DISKS => super::small_disks::with_small_disks(plan),
         "names" => namesakes(plan),
         _ => plan,
     })
@@ -180,7 +183,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "probes" if seed % 3 != 1 => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW, KILL_ALL, POWER_OFF]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
         "gaps" | "backups" | "handovers" | "probes" | "attributes" | "laggards" | FLOODS | LARGE_CACHE
-        | RECOVERIES => Vec::new(),
+        | SMALL_DISKS | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ => return None,

@@ -20,6 +20,8 @@ fn every_name_stands_at_its_place() {
             seen[fault.kind.at()] |= fault.kind.is_of_recoveries() == (profile == RECOVERIES);
         }
     }
+    let small_disk = &draw(1, "small-disks").expect("the profile exists").faults[0].kind;
+    seen[small_disk.at()] = small_disk.name() == FaultKind::OF_SMALL_DISKS;
     assert_eq!(seen, [true; FaultKind::NAMES.len()], "500 seeds have every kind of fault");
 }
 

@@ -20,6 +20,7 @@ pub mod filling;
 pub mod flood;
 pub mod gaps;
 pub mod handovers;
+pub mod hoard;
 pub mod increments;
 pub mod inserts;
 mod lists;
@@ -83,6 +84,7 @@ pub fn names() -> Vec<&'static str> {
         "handovers",
         "probes",
         "flood",
+        "hoard",
         files::ATTRIBUTES,
     ];
     [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
@@ -338,6 +340,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "objects" => drive(plan, objects::Objects::default()),
         "handovers" => drive(plan, handovers::Handovers::default()),
         "flood" => drive(plan, flood::Flood { keys: plan.keys.max(1).into() }),
+        "hoard" => drive(plan, hoard::Hoard::default()),
         "probes" => drive(plan, probes::Probes::default()),
         "backups" => drive(plan, backups::Backups::default()),
         "audit" => drive(plan, audit::Audit),

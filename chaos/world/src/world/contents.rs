@@ -59,6 +59,11 @@ impl SimContents {
         self.packs.as_ref().expect("a process has opened the storage").reader()
     }
 
+    /// The size of the packs, with the ranges that were freed in place.
+    pub fn bytes(&self) -> u64 {
+        self.memory.state().files.values().map(|file| file.shown.len() as u64).sum()
+    }
+
     /// Makes the disk refuse new bytes, or fail its next sync.
     pub fn set_faults(&mut self, full: bool, sync_fails: bool) {
         let mut state = self.memory.state();

@@ -301,6 +301,11 @@ impl SimDisk {
         std::mem::take(&mut self.journal)
     }
 
+    /// The size of all files.
+    pub fn bytes(&self) -> u64 {
+        self.files.values().map(|image| image.length).sum()
+    }
+
     /// True if any operation is waiting for a sync.
     pub fn busy(&self) -> bool {
         !self.syncing.is_empty() || !self.queued.is_empty()

@@ -42,6 +42,7 @@ pub struct Host {
     /// This field and the following ones hold the host's active faults. A pair is (fault index, parameter).
     pub slow_cpu: Option<(usize, u64)>,
     pub slow_disk: Option<(usize, u64)>,
+    pub small_disk: Option<(usize, u64)>,
     pub sync_error: Option<usize>,
     pub pack_sync_error: Option<usize>,
     pub kv_error: Option<usize>,
@@ -72,6 +73,8 @@ pub struct Host {
     /// True if a fault makes it legitimate for the node to request a restart with no data (a reseed).
     pub may_reseed: bool,
     pub kv_due_ns: u64,
+    /// When this process last got a measurement of its disk; `None` if it has got none.
+    pub measured_ns: Option<u64>,
     /// The time by which the kernel has confirmed all new contents of open files.
     pub refreshed_ns: u64,
     /// `receives_from` is the peer that is sending a snapshot to this node. `writes_checkpoint` is true while
@@ -126,6 +129,7 @@ impl Host {
             heard_down: [0; 3],
             slow_cpu: None,
             slow_disk: None,
+            small_disk: None,
             sync_error: None,
             pack_sync_error: None,
             kv_error: None,
@@ -145,6 +149,7 @@ impl Host {
             ids_lost: None,
             may_reseed: false,
             kv_due_ns: 0,
+            measured_ns: None,
             refreshed_ns: 0,
             receives_from: None,
             writes_checkpoint: false,
@@ -179,5 +184,6 @@ impl Host {
         self.writes_checkpoint = false;
         self.transfer = None;
         self.kv_due_ns = 0;
+        self.measured_ns = None;
     }
 }

@@ -127,6 +127,11 @@ impl SimKv {
         }
     }
 
+    /// The size of each file, by side and by part.
+    pub fn sizes(&self) -> [[u64; 2]; 2] {
+        self.0.sides.each_ref().map(|side| side.files.each_ref().map(|file| file.len() as u64))
+    }
+
     /// Reads a finished checkpoint as after a loss of power.
     fn is_whole(&mut self, generation: u64) -> bool {
         self.crash();

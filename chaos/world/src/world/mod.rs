@@ -24,6 +24,7 @@ mod peers;
 pub mod points;
 mod process;
 pub mod queue;
+mod space;
 pub mod story;
 pub mod trace;
 
@@ -200,6 +201,7 @@ impl World {
             judge: Judge {
                 has_faults: !plan.faults.is_empty(),
                 bounds_log: plan.profile == crate::plan::floods::FLOODS,
+                bounds_space: plan.profile == crate::plan::small_disks::SMALL_DISKS,
                 costs: (plan.profile == crate::plan::floods::LARGE_CACHE).then(Default::default),
                 bounds_waits: plan.faults.is_empty() && plan.loads.iter().any(|load| load.kind == "rebuild"),
                 loses_messages: plan.faults.iter().any(|fault| {

@@ -306,6 +306,9 @@ impl World {
             // host.
             self.take(slot, now, Input::Tick);
         }
+        if let Some(measurement) = self.measure_disk(slot) {
+            self.take(slot, now, measurement);
+        }
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
         let mut out = std::mem::take(&mut self.out);
         if catch_unwind(AssertUnwindSafe(|| machine.flush(now, &mut out))).is_err() {

@@ -25,6 +25,7 @@ pub mod refusal;
 pub mod risks;
 pub mod rotate;
 pub mod sessions;
+pub(crate) mod space;
 pub mod status;
 pub mod unit;
 pub mod up;

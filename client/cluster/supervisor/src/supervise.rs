@@ -247,7 +247,9 @@ impl Supervisor {
 /// Writes one line to the supervisor's log.
 fn log(text: &str) {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    eprintln!("{}.{:03} {text}", since.as_secs(), since.subsec_millis());
+    let line = format!("{}.{:03} {text}\n", since.as_secs(), since.subsec_millis());
+    // `eprintln!` would panic on a full disk.
+    let _ = std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes());
 }
 
 /// Takes the cluster's supervisor lock, which a supervisor holds until it exits. `None` if another supervisor

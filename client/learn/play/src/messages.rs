@@ -45,10 +45,14 @@ impl Sent {
                     "This is about the content of a file, which travels beside the log."
                 }
                 Ok(Content::RowQueues(_)) => "This is about the queue for a row that is read FOR UPDATE.",
-                Ok(Content::Lag(true)) => {
+                Ok(Content::Lag(_, Some(report))) if report.is_crowded => {
+                    "A disk is crowded. Let all writers wait for a checkpoint."
+                }
+                Ok(Content::Lag(true, _)) => {
                     "My checkpoint lags. Let the writers of the cache and the files wait."
                 }
-                Ok(Content::Lag(false)) => "My checkpoint has caught up. The writers may go on.",
+                Ok(Content::Lag(false, Some(_))) => "This says how much space my disk has.",
+                Ok(Content::Lag(false, None)) => "My checkpoint has caught up. The writers may go on.",
                 Err(_) => "This was damaged on its way.",
             };
             vec![("other", other.to_owned())]

@@ -178,6 +178,11 @@ impl Kind {
             FaultKind::SyncError { .. } => {
                 return Err("a real disk can be made full or slow, but no single sync fails");
             }
+            FaultKind::SmallDisk { .. } => {
+                return Err(
+                    "a real disk can't shrink; start the cluster with `--set host.disk_bytes_max=SIZE`",
+                );
+            }
             FaultKind::SlowTransfer { .. } => {
                 return Err("a real snapshot is slowed only with its link; use `throttle`");
             }

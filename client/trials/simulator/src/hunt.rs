@@ -129,7 +129,7 @@ impl Sum {
     }
 
     fn covers_fault(&self, name: &str) -> bool {
-        FaultKind::OF_RECOVERIES.contains(&name) == self.of_recoveries
+        name != FaultKind::OF_SMALL_DISKS && FaultKind::OF_RECOVERIES.contains(&name) == self.of_recoveries
     }
 
     fn covers_mark(&self, mark: &Mark) -> bool {

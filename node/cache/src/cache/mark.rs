@@ -1,7 +1,7 @@
 //! A mark is a savepoint in the current wave (a group of changes that are committed together). Rolling back
 //! to a mark undoes all later changes.
 //!
-//! Scripts need marks, because a failed script must leave no changes behind. A long-running command can also
+//! Scripts and transactions need marks, because a failed one must leave no changes behind. A long-running command can also
 //! keep its wave open, so that all its changes are committed together.
 
 use super::Cache;
@@ -15,6 +15,7 @@ pub(crate) struct Mark {
     effects: usize,
     undo: usize,
     messages: usize,
+    memory_bytes: usize,
 }
 
 impl Cache {
@@ -22,7 +23,14 @@ impl Cache {
     pub(crate) fn mark(&self) -> Option<Mark> {
         let lead = self.lead.as_ref()?;
         let (effects, gathered) = (lead.effects.0.len(), &lead.gathered);
-        Some(Mark { wave: self.wave, effects, undo: gathered.undo.len(), messages: gathered.messages.len() })
+        let (undo, messages) = (gathered.undo.len(), gathered.messages.len());
+        Some(Mark {
+            wave: self.wave,
+            effects,
+            undo,
+            messages,
+            memory_bytes: self.keyspace.bytes_with_settings(),
+        })
     }
 
     /// If `holds` is true, keeps the current wave of changes open. Otherwise allows the wave to end.
@@ -40,6 +48,11 @@ impl Cache {
     /// Number of the changes made since `mark`.
     pub(crate) fn changes_since(&self, mark: &Mark) -> usize {
         self.lead.as_ref().map_or(0, |lead| lead.gathered.undo.len() - mark.undo)
+    }
+
+    /// The memory that the keys have gained since `mark`, in bytes.
+    pub(crate) fn growth_since(&self, mark: &Mark) -> usize {
+        self.keyspace.bytes_with_settings().saturating_sub(mark.memory_bytes)
     }
 
     /// Size of the changes in the current wave, in bytes.

@@ -1,6 +1,7 @@
 //! What commands may take of the node's memory, beside their keys: for a change on its way, an answer, or a subscription.
+//! A change must also fit the [headroom](plait_base::headroom) of the disks.
 //!
-//! Invariant: a command that is refused for want of memory has changed nothing.
+//! Invariant: a command that is refused for want of memory or disk space has changed nothing.
 
 use super::Server;
 use crate::args::{Args, maybe_int};
@@ -8,6 +9,7 @@ use crate::cache::{Cache, Mark};
 use crate::client::Client;
 use crate::command::{Cx, Row, flag};
 use crate::fail::{Done, Fail};
+use plait_base::headroom::{self, Headroom, Sizing};
 
 /// A change may have one such part of the cluster's lowest budget, because each replica holds it about four times.
 const CHANGE_PARTS: u64 = 16;
@@ -45,9 +47,19 @@ fn bit_offset(args: Args) -> u64 {
     bytes.max().unwrap_or(0).max(0) as u64
 }
 
+fn disk_full() -> Fail {
+    Fail::from(format!("OOM {}", headroom::DISK_FULL))
+}
+
 impl Server {
     pub(crate) fn no_memory(&self, what: &str, remedy: &str) -> Fail {
         Fail::from(format!("OOM {}", self.budget.refusal(what, remedy)))
+    }
+
+    /// Takes up the headroom that the disks have with the present keys.
+    pub fn set_headroom(&mut self, cache: &Cache, headroom: Headroom) {
+        self.headroom = headroom;
+        self.used_at_headroom = Server::used_memory(cache);
     }
 
     /// The most that an answer, or the values of a script, may take now. A list that grows is copied once.
@@ -71,22 +83,37 @@ impl Server {
     }
 
     pub(crate) fn admit_change(&self, bytes: u64) -> Done {
+        let on_disk = self.headroom.operation_bytes_max();
+        if bytes > on_disk {
+            return Err(Fail::from(format!(
+                "OOM {}",
+                headroom::too_large(bytes, on_disk, "Write less at once")
+            )));
+        }
         if bytes <= self.budget.modest_bytes() || bytes <= self.change_bytes_max() {
             return Ok(());
         }
         Err(self.no_memory("The change", "Write less at once"))
     }
 
-    /// Refuses something that `grows` the state, if the keys have outgrown their share or the node's memory is used up.
+    /// Refuses something that `grows` the state, if the keys have outgrown their share, or the node's memory or disk is
+    /// used up.
     pub(crate) fn admit_growth(&self, cache: &Cache, grows: impl FnOnce() -> bool) -> Done {
+        let used = Server::used_memory(cache);
         let is_beyond_share = self.is_full && {
             let share = self.budget.cache_bytes_max();
-            Server::used_memory(cache) > share.saturating_add(share / GRACE_PARTS)
+            used > share.saturating_add(share / GRACE_PARTS)
         };
-        if (is_beyond_share || self.is_exhausted) && grows() {
-            return Err(self.no_memory("More data", "Delete keys or scripts, acknowledge entries of streams"));
+        let lacks_memory = is_beyond_share || self.is_exhausted;
+        let lacks_disk = self.headroom.after_growth(used.saturating_sub(self.used_at_headroom)).is_full();
+
+        match (lacks_memory || lacks_disk) && grows() {
+            false => Ok(()),
+            true if lacks_disk => Err(disk_full()),
+            true => {
+                Err(self.no_memory("More data", "Delete keys or scripts, acknowledge entries of streams"))
+            }
         }
-        Ok(())
     }
 
     /// Refuses to deliver so many entries of streams at once, if that change would be too large.
@@ -114,18 +141,30 @@ impl Server {
 }
 
 impl Cx<'_> {
-    /// Returns whether a script may have made its changes since `mark`.
-    pub(super) fn may_have_changed(&self, mark: &Mark) -> bool {
+    /// Refuses a script or transaction whose changes since `mark` are too large together.
+    pub(super) fn admit_since(&self, mark: &Mark) -> Done {
         let bytes =
             self.cache.bytes_since(mark) as u64 + self.cache.changes_since(mark) as u64 * ELEMENT_BYTES;
-        self.server.admit_change(bytes).is_ok()
+        // A short change can make a large value, as SETBIT does.
+        self.server.admit_change(bytes.max(self.cache.growth_since(mark) as u64))
+    }
+
+    /// Refuses the running transaction, if this command has made it too large.
+    pub(super) fn admit_transaction(&self, row: &Row) -> Done {
+        match &self.client.rollback {
+            Some(rollback) if row.has(flag::GROWS) => self.admit_since(&rollback.mark),
+            _ => Ok(()),
+        }
     }
 
     /// Refuses a command that would take more memory than it may.
     pub(super) fn admit_memory(&mut self, row: &Row, args: Args) -> Done {
-        // EXEC has admitted its commands together, and must not run only some of them.
-        if row.has(flag::WRITE | flag::ADMIN) && self.client.context != crate::users::Context::Transaction {
+        if row.has(flag::WRITE | flag::ADMIN) {
             self.server.admit_growth(self.cache, || may_grow(row))?;
+        }
+        // Messages pass through the log too.
+        if row.has(flag::PUBSUB) && row.has(flag::MAY_WRITE) && !self.server.headroom.admits(Sizing::Keeps) {
+            return Err(disk_full());
         }
         if !row.has(flag::GROWS | flag::MAY_WRITE) {
             return match row.name {

@@ -364,7 +364,11 @@ impl Server {
         }
         match cx.server.scripts.of(id) {
             Some(waiting) => waiting.rest = rest,
-            None => Server::run_transaction(&mut cx, rest, &mut out),
+            None => {
+                if let Err(fail) = Server::run_transaction(&mut cx, rest, &mut out) {
+                    cx.server.fail(&fail, &mut out, start);
+                }
+            }
         }
         if let Some(waiting) = cx.server.scripts.of(id) {
             waiting.before =
@@ -452,17 +456,16 @@ impl Cx<'_> {
                     let args = words.take_next().expect("it is one command");
                     self.call_from_script(&script, args, &mut answer);
                     if script.mark.is_some_and(|mark| self.cache.bytes_since(&mark) > CHANGES_BYTES_MAX) {
-                        script.stop = Some("The script has changed too much.");
+                        self.refuse_script(&mut script, "The script has changed too much.");
                     }
-                    if script.mark.is_some_and(|mark| !self.may_have_changed(&mark)) {
-                        script.stop = Some(
-                            "The script has changed more than the node's memory allows (host.memory_bytes_max).",
-                        );
+                    if script.mark.is_some_and(|mark| self.admit_since(&mark).is_err()) {
+                        let why = "The script has changed more than the node's memory (host.memory_bytes_max) or disk allows.";
+                        self.refuse_script(&mut script, why);
                     }
                     if answer.is_too_large() {
-                        script.stop = Some(
-                            "The answer to a command of the script is too large (host.memory_bytes_max).",
-                        );
+                        let why =
+                            "The answer to a command of the script is too large (host.memory_bytes_max).";
+                        self.refuse_script(&mut script, why);
                     }
                     Tell::Answer(answer.bytes)
                 }
@@ -513,6 +516,12 @@ impl Cx<'_> {
         }
     }
 
+    /// Stops a script that takes too much, and with it the enclosing transaction.
+    fn refuse_script(&mut self, script: &mut Running, why: &'static str) {
+        script.stop = Some(why);
+        self.note_failure(&Fail::from(format!("OOM {why}")));
+    }
+
     /// Suspends the running script or transaction until a later round. Its wave of changes stays open meanwhile.
     pub(super) fn suspend(&mut self, script: Option<(Running, Pipeline)>) {
         self.cache.hold_wave(true);
@@ -537,6 +546,7 @@ impl Cx<'_> {
             self.server.measures.refused(row);
         }
         if let Err(fail) = row.and_then(|row| Server::perform(self, row, args, out)) {
+            self.note_failure(&fail);
             self.server.fail(&fail, out, 0);
         }
     }

@@ -2,20 +2,61 @@
 //! between.
 //!
 //! Like a long script, a long transaction pauses so that the node can do other work.
+//! Invariant: a transaction runs whole or not at all. If one of its commands is refused for want of memory or disk space, the
+//! earlier ones are rolled back. Errors of the commands themselves, such as `WRONGTYPE`, stop nothing, as in Redis.
 
-use super::Server;
 use super::memory::change_bytes;
+use super::{Role, Server};
 use crate::args::{Args, Pipeline};
-use crate::cache::Cache;
+use crate::cache::{Cache, Mark};
 use crate::client::{Client, Queued};
 use crate::command::{Cx, Row, flag};
 use crate::fail::{ABORTED, Done, Fail};
 use crate::users::Context;
+use crate::zoo::{self, Bug};
 use plait_wire::resp::Reply;
 use std::collections::VecDeque;
 
 /// Approximate memory use of a queued command without its arguments, in bytes.
 const COMMAND_BYTES: usize = 200;
+
+/// The state to which a running transaction returns if it is refused.
+#[derive(Debug)]
+pub(crate) struct Rollback {
+    pub(super) mark: Mark,
+    db: usize,
+    wrote: [u64; 2],
+    /// True if the connection must be closed then, because its own state can't be restored.
+    closes: bool,
+    /// The first refusal that one of its commands has got.
+    refusal: Option<Fail>,
+}
+
+impl Cx<'_> {
+    /// Notes the error of a command or script. If that is a refusal, the enclosing transaction is rolled back.
+    pub(super) fn note_failure(&mut self, fail: &Fail) {
+        if let Some(rollback) = self.client.rollback.as_mut().filter(|_| fail.0.starts_with("OOM ")) {
+            rollback.refusal.get_or_insert_with(|| fail.clone());
+        }
+    }
+
+    /// Undoes the running transaction if one of its commands was refused, and returns the error for `EXEC`.
+    fn roll_back_if_refused(&mut self) -> Done {
+        let is_refused = |it: &mut Rollback| it.refusal.is_some() && !zoo::on(Bug::HalfTransaction);
+        let Some(Rollback { mark, db, wrote, closes, refusal: Some(refusal) }) =
+            self.client.rollback.take_if(is_refused)
+        else {
+            return Ok(());
+        };
+
+        self.cache.return_to(&mark);
+        self.server.refresh(self.cache);
+        self.wrote = wrote;
+        self.client.db = db;
+        self.client.closes |= closes;
+        Err(refusal.discards_transaction())
+    }
+}
 
 impl Server {
     /// Adds a command to the client's transaction.
@@ -48,6 +89,7 @@ impl Server {
         }
         queued.grows |= row.has(flag::GROWS);
         queued.may_write |= self.may_write(cache, row, args);
+        queued.changes_connection |= row.has(flag::NO_SCRIPT) && !row.has(flag::MAY_WRITE);
         queued.commands.push_back(command);
         out.simple("QUEUED");
         Ok(())
@@ -75,23 +117,31 @@ impl Server {
             return Err(ABORTED);
         }
         if queued.grows && cx.server.is_full {
-            let why = cx.server.out_of_memory().0;
-            return Err(Fail::from(format!("EXECABORT Transaction discarded because of: {why}")));
+            return Err(cx.server.out_of_memory().discards_transaction());
         }
         if dirty {
             out.nil_array();
             return Ok(());
         }
+
+        let mark = cx.cache.mark().filter(|_| cx.role == Role::Primary);
+        let (db, wrote, closes) = (cx.client.db, cx.wrote, queued.changes_connection);
+        cx.client.rollback = mark.map(|mark| Rollback { mark, db, wrote, closes, refusal: None });
+
         out.array(queued.commands.len());
-        Server::run_transaction(cx, queued.commands, out);
-        Ok(())
+        Server::run_transaction(cx, queued.commands, out)
     }
 
-    /// Runs the remaining commands of a transaction, until the budget is used up.
-    pub(super) fn run_transaction(cx: &mut Cx, mut commands: VecDeque<Pipeline>, out: &mut Reply) {
+    /// Runs the remaining commands of a transaction, until the budget is used up. After an error, the transaction has
+    /// changed nothing, and the caller must replace its answers by that error.
+    pub(super) fn run_transaction(cx: &mut Cx, mut commands: VecDeque<Pipeline>, out: &mut Reply) -> Done {
         let may_block = std::mem::replace(&mut cx.may_block, false);
         cx.client.context = Context::Transaction;
-        while let Some(mut command) = commands.pop_front() {
+
+        let mut done = cx.roll_back_if_refused();
+        while done.is_ok()
+            && let Some(mut command) = commands.pop_front()
+        {
             let args = command.take_next().expect("each was one command");
             Server::call(cx, args, out);
             let scripts = &mut cx.server.scripts;
@@ -101,10 +151,14 @@ impl Server {
             }
             if let Some(waiting) = cx.server.scripts.of(cx.client.id) {
                 waiting.rest = commands;
-                return;
+                return Ok(());
             }
+            done = cx.roll_back_if_refused();
         }
+
         cx.may_block = may_block;
         cx.client.context = Context::Toplevel;
+        cx.client.rollback = None;
+        done
     }
 }

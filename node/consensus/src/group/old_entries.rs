@@ -5,6 +5,7 @@
 //! of the whole state. So a node keeps the old entries that a member lacks, up to
 //! [`Config::log_bytes_max`](super::Config), if it has heard from that member in the last minute. For a member
 //! that is being refilled the bound is higher, because a cut would waste the snapshot that it is receiving.
+//! Both bounds give way to the space on the disk.
 //! Only the newest entries are in memory (see [`Log`](crate::log::Log)). Reads are asynchronous, like writes.
 
 use super::{Effect, Member, hard_state};
@@ -41,6 +42,14 @@ impl Member {
         self.group.raw.store().bytes_after(index)
     }
 
+    pub fn log_closed_bytes(&self) -> u64 {
+        self.group.wal.closed_bytes()
+    }
+
+    pub fn limit_log_on_disk(&mut self, bytes_max: u64) {
+        self.group.wal.disk_bytes_max = bytes_max;
+    }
+
     pub fn log_memory_bytes(&self) -> u64 {
         self.group.raw.store().memory_bytes()
     }
@@ -59,7 +68,9 @@ impl Member {
         let (log, below) = (self.group.raw.store(), self.group.needless_below);
         let mut kept =
             self.config.slot.others().filter_map(|slot| self.bytes_kept_for(slot, now.mono, below));
-        if below > log.first() && !kept.any(|bytes_max| log.bytes() <= bytes_max) {
+        // Writers must not wait for entries that only another node needs, so these go before the disk's limit is reached.
+        let has_space = self.group.wal.closed_bytes() <= self.group.wal.disk_bytes_max / 4 * 3;
+        if below > log.first() && !(has_space && kept.any(|bytes_max| log.bytes() <= bytes_max)) {
             self.cut_now(below);
         }
     }

@@ -8,6 +8,7 @@
 //! these operations does not change the result of the next recovery.
 
 use super::record::{Content, HEAD_BYTES, Head, Header, NoHead, Seed};
+use super::scan::{Found, Scan};
 use super::state::{Kept, State};
 use super::{HardState, Location, LogEntry, Retired, Segment, Wal};
 use crate::zoo::{self, Bug};
@@ -97,64 +98,6 @@ pub enum RecoverError {
     Disk(#[from] disk::Error),
 }
 
-/// One record of a segment.
-struct Found {
-    at: usize,
-    header: Header,
-    content: Content,
-}
-
-/// The result of reading a single segment.
-struct Scan {
-    file: u32,
-    /// Empty once a later record has proved that the segment needs no repair.
-    bytes: Vec<u8>,
-    size: u64,
-    head: Head,
-    records: Vec<Found>,
-    /// `end` is the offset where the valid records end, and `why` is the reason why they end there.
-    end: usize,
-    why: &'static str,
-}
-
-impl Scan {
-    fn read(seed: Seed, file: u32, bytes: Vec<u8>, head: Head) -> Scan {
-        let size = bytes.len() as u64;
-        let mut scan = Scan { file, bytes, size, head, records: Vec::new(), end: HEAD_BYTES, why: "" };
-        scan.why = loop {
-            let (sequence, link, life) = scan.last();
-            let header = match Header::read(seed, &scan.bytes, scan.end) {
-                Ok(header) => header,
-                Err(why) => break why,
-            };
-            if header.sequence != sequence + 1 || header.link != link || header.life < life {
-                break "a record that doesn't continue the one before it";
-            }
-            match header.outline(&scan.bytes, scan.end) {
-                Ok(content) => scan.records.push(Found { at: scan.end, header, content }),
-                Err(why) => break why,
-            }
-            scan.end += header.bytes();
-        };
-        scan
-    }
-
-    /// Sequence number, checksum and `life` (how often the log had been opened) of the last record.
-    fn last(&self) -> (u64, u32, u32) {
-        self.records.last().map_or((self.head.first_sequence - 1, self.head.link, self.head.life), |found| {
-            (found.header.sequence, found.header.sum, found.header.life)
-        })
-    }
-
-    fn continues(&self, before: &Scan) -> bool {
-        let (sequence, link, life) = before.last();
-        self.head.first_sequence > before.head.first_sequence
-            && self.head.first_sequence == sequence + 1
-            && self.head.link == link
-            && self.head.life >= life
-    }
-}
-
 /// The highest `durable`, `sequence` and `life` seen in any record header, including headers that are not
 /// part of the log.
 #[derive(Default)]
@@ -236,7 +179,7 @@ impl Wal {
                     scans.push(scan);
                     for scan in &mut scans {
                         if scan.last().0 < marks.durable && !zoo::on(Bug::MiddleCutAsTail) {
-                            scan.bytes = Vec::new();
+                            scan.condense();
                         }
                     }
                 }
@@ -334,17 +277,47 @@ fn newest_run(scans: &mut Vec<Scan>) -> Option<Run> {
 }
 
 impl Run {
-    /// The records of the run, each with the number of its segment.
-    fn located(&self) -> impl Iterator<Item = (u32, &Found)> {
+    /// The segments of the run, each with the number of its records that belong to the run.
+    fn parts(&self) -> impl Iterator<Item = (&Scan, usize)> {
         let last = self.scans.len() - 1;
-        self.scans.iter().enumerate().flat_map(move |(place, scan)| {
-            let records = if place == last { &scan.records[..self.whole] } else { &scan.records[..] };
-            records.iter().map(|found| (scan.file, found))
-        })
+        let whole =
+            move |place: usize, scan: &Scan| if place == last { self.whole } else { scan.records.len() };
+        self.scans.iter().enumerate().map(move |(place, scan)| (scan, whole(place, scan)))
     }
 
+    /// The records of the run that were not condensed.
     fn records(&self) -> impl Iterator<Item = &Found> {
-        self.located().map(|(_, found)| found)
+        self.parts().flat_map(|(scan, whole)| &scan.records[..whole])
+    }
+
+    /// The state and the entries that the records leave, with the location of each entry.
+    fn replay(&self) -> (State, Vec<LogEntry>, Vec<Location>) {
+        let entries_max = self.scans.iter().map(Scan::entries_max).sum();
+        let mut state = State::default();
+        let mut entries: Vec<LogEntry> = Vec::with_capacity(entries_max);
+        let mut locations = Vec::with_capacity(entries_max);
+
+        for (scan, whole) in self.parts() {
+            scan.replay(whole, |at, entry_bytes, content| {
+                match content {
+                    Content::Entry(entry) => {
+                        while entries.pop_if(|last| last.index >= entry.index).is_some() {
+                            locations.pop();
+                        }
+                        entries.push(entry.clone());
+                        locations.push(Location { segment: scan.file, entry_bytes, at: at as u64 });
+                    }
+                    Content::Base { base, fresh, .. } => {
+                        let cut = entries.partition_point(|entry| *fresh || entry.index <= base.0);
+                        entries.drain(..cut);
+                        locations.drain(..cut);
+                    }
+                    Content::Hard(_) | Content::Boot { .. } | Content::Mark { .. } => {}
+                }
+                state.apply(&content.body());
+            });
+        }
+        (state, entries, locations)
     }
 
     /// Sequence number of the last record of a complete group.
@@ -367,24 +340,7 @@ impl Run {
         file_last: u32,
     ) -> Recovered {
         let sequence = self.sequence();
-        let mut state = State::default();
-        let mut entries: Vec<(LogEntry, Location)> = Vec::new();
-        for (segment, found) in self.located() {
-            match &found.content {
-                Content::Entry(entry) => {
-                    while entries.last().is_some_and(|(last, _)| last.index >= entry.index) {
-                        entries.pop();
-                    }
-                    let location =
-                        Location { segment, entry_bytes: found.header.length, at: found.at as u64 };
-                    entries.push((entry.clone(), location));
-                }
-                Content::Base { fresh: true, .. } => entries.clear(),
-                Content::Base { base, .. } => entries.retain(|(entry, _)| entry.index > base.0),
-                Content::Hard(_) | Content::Boot { .. } | Content::Mark { .. } => {}
-            }
-            state.apply(&found.content.body());
-        }
+        let (state, entries, locations) = self.replay();
         let used = self.used();
         let tail = self.scans.last().expect("a run has a segment");
         let mut ops = Vec::new();
@@ -408,16 +364,18 @@ impl Run {
             }
             let used = if is_tail { used } else { scan.end };
             ops.extend(rewrite(scan, records, used, marks.durable));
-            let top = records.iter().filter_map(|found| match &found.content {
-                Content::Entry(entry) => Some(entry.index),
-                _ => None,
+            let mut top = Index::ZERO;
+            scan.replay(records.len(), |_, _, content| {
+                if let Content::Entry(entry) = content {
+                    top = top.max(entry.index);
+                }
             });
             segments.push(Segment {
                 file: scan.file,
                 bytes: scan.size,
                 first_sequence: scan.head.first_sequence,
                 used: used as u64,
-                top: top.max().unwrap_or_default(),
+                top,
             });
         }
         retired.extend(others.into_iter().map(|(file, bytes)| place(file, bytes)));
@@ -431,6 +389,8 @@ impl Run {
             seed: Seed::of(cluster),
             segment_bytes,
             life: marks.life + 1,
+            closed_bytes: super::closed_bytes(&segments),
+            disk_bytes_max: u64::MAX,
             segments,
             retired,
             spares: Vec::new(),
@@ -445,7 +405,6 @@ impl Run {
         };
         let Kept { hard, epoch, conf, .. } = wal.state.kept.clone();
         let unloaded = entries.len();
-        let (entries, locations) = entries.into_iter().unzip();
         Recovered {
             base: wal.base(),
             wal,

@@ -151,6 +151,7 @@ knobs! {
 
     "host.cores" host.cores: "processors on which the node and its programs of the site run; 0 = all";
     "host.memory_bytes_max" host.memory_bytes_max: "memory of the whole node, on which rows, cache, files and requests draw; auto = from the machine, 0 = no bound";
+    "host.disk_bytes_max" host.disk_bytes_max: "disk space for the node's log, checkpoints and files; near it, new data is refused; 0 = its share of the free space";
     "host.inbox_max" host.inbox_max: "inputs of one kind that wait for the machine; beyond it the sender waits";
     "host.wake_inputs_max" host.wake_inputs_max: "inputs taken before what they cause is done";
     "host.disk_queue_bytes_max" host.disk_queue_bytes_max: "bytes that wait for the log's disk; beyond it no request is taken";

@@ -56,7 +56,8 @@ struct Queue {
 impl SledCheckpoints {
     pub fn open(dir: &Path, bounds: Bounds, report: Report) -> io::Result<SledCheckpoints> {
         let shared = Arc::new(Shared::default());
-        let side = |name| Side::new(dir.join(name), bounds.cache_bytes, report.injected.clone());
+        let side =
+            |name| Side::new(dir.join(name), bounds.cache_bytes, report.injected.clone(), report.floor_bytes);
         let open = || Generations::new(["checkpoint-a", "checkpoint-b"].map(side), CHECK_BYTES);
         let stored = Stored { dir: dir.to_owned(), generations: open() };
         let worker = Worker { generations: open(), bounds, shared: shared.clone(), report };

@@ -46,7 +46,7 @@ impl Packs {
     /// Opens the pack files in `data_dir/contents`, and syncs any data written by an earlier process.
     pub fn open(data_dir: &Path, power: bool, report: Report) -> io::Result<Packs> {
         let dir = data_dir.join("contents");
-        let directory = Directory::create(&dir, report.injected.clone())?;
+        let directory = Directory::create(&dir, report.injected.clone(), report.floor_bytes)?;
         let (packs, damage) = packs::Packs::open(Box::new(directory), Bounds::default())?;
         for Damage { pack, at, bytes } in damage {
             let pack = dir.join(pack.to_string()).display().to_string();

@@ -28,7 +28,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant, SystemTime};
 
 /// Name of the spare file, which is preallocated to become the next segment.
-const SPARE: &str = "spare";
+pub(super) const SPARE: &str = "spare";
 /// Bytes of the spare file that are filled between two checks of the queue.
 const SPARE_SLICE_BYTES: u64 = 256 << 10;
 /// The log is flooded if a segment is full within this time.
@@ -574,9 +574,9 @@ impl Worker {
             // If the creation of a file was lost, a write to it fails and is lost too.
             kept += usize::from(self.apply(op, &mut touched).is_ok());
         }
-        eprintln!(
+        crate::lines::to_stderr(format_args!(
             "power off, seed {seed}: of {before} unsynced changes, {kept} whole or partial ones survive"
-        );
+        ));
     }
 }
 

@@ -112,6 +112,7 @@ impl Drive {
             receiving: self.parts.replica.receiving(),
             state_bytes: self.parts.replica.state_bytes(),
             memory: self.parts.replica.memory_status(),
+            space: self.parts.replica.space_status(),
             peers,
             disk: self.parts.files.figures(),
             requests: self.requests,

@@ -90,7 +90,7 @@ impl Admin for AdminDoor {
         let mut reply = wire::ProbeReply::default();
         if let Err(failure) = outcome {
             reply.refusal = failure.to_string();
-            reply.is_full = failure == ProbeFailure::MemoryFull;
+            reply.is_full = matches!(failure, ProbeFailure::MemoryFull | ProbeFailure::DiskFull);
             if let ProbeFailure::ReadLocked { connection } = failure {
                 reply.lock_holder = connection as u64;
             }

@@ -3,8 +3,8 @@
 use super::health::{self, Service};
 use crate::inbox::{Account, PeerAccount};
 use plait_base::MemberId;
-use plait_proto::status::{CacheRole, Lease, Memory, NodeStatus, Peer, Promises, Reads};
-use plait_replica::MemoryStatus;
+use plait_proto::status::{CacheRole, Disk, Lease, Memory, NodeStatus, Peer, Promises, Reads};
+use plait_replica::{MemoryStatus, SpaceStatus};
 
 fn or_none(value: Option<impl ToString>) -> String {
     value.map_or("none".to_owned(), |value| value.to_string())
@@ -50,6 +50,23 @@ fn memory(parts: MemoryStatus, status: &plait_replica::Status) -> Memory {
         log,
         other,
     }
+}
+
+fn disk(space: SpaceStatus) -> Disk {
+    let SpaceStatus {
+        share,
+        is_capped,
+        rows,
+        cache,
+        files,
+        removed,
+        is_freeing,
+        other,
+        reserve,
+        available,
+        refuses,
+    } = space;
+    Disk { share, is_capped, rows, cache, files, removed, is_freeing, other, reserve, available, refuses }
 }
 
 pub fn of(account: &Account) -> NodeStatus {
@@ -118,6 +135,7 @@ pub fn of(account: &Account) -> NodeStatus {
         sql_memory_bytes_max: status.memory.bytes_max.unwrap_or(0),
         sql_memory_full: status.memory.is_full,
         memory: account.memory.map(|parts| memory(parts, status)),
+        disk: account.space.map(disk),
         cache_role: if cache.primary { CacheRole::Primary } else { CacheRole::Replica },
         cache_applied: cache.applied,
         cache_chain: format!("{:016x}", cache.chain),

@@ -23,6 +23,7 @@ pub(crate) struct Growth {
     other_bytes: u64,
     /// The cache's largest size in this interval, and in the two before it.
     sizes: [u64; 3],
+    present_size: u64,
 }
 
 impl Growth {
@@ -39,13 +40,22 @@ impl Growth {
 
     /// Notes the size that the cache would have in a checkpoint.
     pub fn note_size(&mut self, bytes: u64) {
+        self.present_size = bytes;
         if !zoo::on(Bug::FixedCheckpointInterval) {
             self.sizes[0] = self.sizes[0].max(bytes);
         }
     }
 
     pub fn begin_interval(&mut self) {
-        *self = Growth { sizes: [0, self.sizes[0], self.sizes[1]], ..Growth::default() };
+        let (sizes, present_size) = ([0, self.sizes[0], self.sizes[1]], self.present_size);
+        *self = Growth { sizes, present_size, ..Growth::default() };
+    }
+
+    /// True if the log or a checkpoint is from a time when the cache was twice as large, and `bytes_min` larger. Two
+    /// checkpoints then cost less than they free.
+    pub fn has_shrunk(&self, bytes_min: u64) -> bool {
+        let lost = self.sizes[0].max(self.sizes[1]).saturating_sub(self.present_size);
+        lost >= self.present_size.max(bytes_min)
     }
 
     /// True if a checkpoint is worth a copy of the cache. `usual_bytes` is the interval for the other services.

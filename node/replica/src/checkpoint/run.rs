@@ -7,6 +7,7 @@ use super::{Generation, store_rows};
 use crate::api::Limits;
 use crate::pressure::QUEUE_PARTS;
 use crate::rooms::{Pinned, Rooms};
+use crate::space::WASTE_PARTS;
 use plait_base::kv::{self, Part};
 use plait_base::{Room, Seqno};
 
@@ -17,14 +18,14 @@ const BATCHES_MAX: u64 = 32;
 /// A checkpoint tries to export so many bytes for each byte that the cache's clients write meanwhile, because it keeps a copy of
 /// each key that they change.
 const PACE: u64 = 2;
-/// A part may exceed its rows by this share of them, or by [`Limits::checkpoint_log_bytes`].
-const WASTE_SHARE: u64 = 8;
 
 pub(super) struct Run {
     pub made: Generation,
     pinned: Pinned,
     /// Each part already holds the rows up to this position; 0 if it is written from scratch.
     since: [Seqno; 2],
+    /// A part may exceed its rows by so many bytes, or by one of [`WASTE_PARTS`] parts.
+    waste_bytes: u64,
     plain: kv::Plain,
     exported_bytes: u64,
     /// The number of batches in the chunk that the cache owes. With another size, it would export the chunk again.
@@ -39,12 +40,13 @@ pub(super) struct Run {
 }
 
 impl Run {
-    pub fn new(number: u64, pinned: Pinned, over: Option<Generation>) -> Run {
+    pub fn new(number: u64, pinned: Pinned, over: Option<Generation>, waste_bytes: u64) -> Run {
         let (since, weights) = over.map_or((Seqno::ZERO, [Some(0); 2]), |over| (over.seqno, over.weights));
         Run {
             made: Generation { number, index: pinned.head.index, seqno: pinned.head.seqno, weights },
             pinned,
             since: [since; 2],
+            waste_bytes,
             plain: kv::Plain::default(),
             exported_bytes: 0,
             ordered: None,
@@ -101,7 +103,7 @@ impl Run {
         self.exported_bytes += kv::weight(&chunk.rows);
         let is_unknown = part == Part::Plain && chunk.rows.iter().any(|(_, value)| value.is_none());
         *weight = weight.filter(|_| !is_unknown).map(|weight| weight + kv::weight(&chunk.rows));
-        let weight_max = bytes.saturating_add(limits.checkpoint_log_bytes.max(bytes / WASTE_SHARE));
+        let weight_max = bytes.saturating_add(self.waste_bytes.max(bytes / WASTE_PARTS));
         if *since > Seqno::ZERO && weight.is_none_or(|weight| weight > weight_max) {
             (*since, *weight, self.cursor) = (Seqno::ZERO, Some(0), Some(vec![first as u8]));
             if part == Part::Plain {

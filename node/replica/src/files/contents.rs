@@ -103,6 +103,16 @@ impl Contents {
         }
     }
 
+    /// The size of the chunks that wait for the disk.
+    pub fn unwritten_bytes(&self) -> u64 {
+        self.keeping_bytes as u64
+    }
+
+    /// True while chunks wait for the time at which they may be removed.
+    pub fn has_expiring(&self) -> bool {
+        !self.unused.is_empty()
+    }
+
     fn next_token(&mut self) -> u64 {
         self.token += 1;
         self.token
@@ -146,7 +156,9 @@ impl Replica {
         let contents = &mut self.files.contents;
         let (token, hurry) = (contents.next_token(), !matches!(keeping, Keeping::Logged { .. }));
         contents.coming.extend(chunks.iter().map(|(name, _)| (*name, token)));
-        contents.keeping_bytes += chunks.iter().map(|(_, bytes)| bytes.len()).sum::<usize>();
+        let bytes = chunks.iter().map(|(_, bytes)| bytes.len()).sum::<usize>();
+        contents.keeping_bytes += bytes;
+        self.disk.add_contents(bytes as u64);
         contents.keeping.insert(token, (keeping, chunks.clone()));
         self.out.push(Output::Contents(Op::Keep { token, chunks, hurry }));
     }

@@ -159,7 +159,6 @@ impl Session {
     /// error for the client.
     pub(crate) fn replay_failed(&mut self, job: &mut Job, error: Error) -> Result<(), Error> {
         let Some(replay) = &mut job.replay else { return Err(error) };
-        job.results.truncate(replay.results);
         if matches!(
             error,
             Error::Conflict { .. } | Error::NewerRow { .. } | Error::Deadlock | Error::TooOld { .. }

@@ -43,7 +43,6 @@ impl Session {
         error: Error,
         store: &Store,
     ) -> Flow {
-        job.results.truncate(working.results_before);
         if let (Error::TooLarge { .. }, Some(txn)) = (&error, working.own.as_ref().or(self.txn.as_ref())) {
             watch::if_large(txn, Some(job.text()), &mut self.vars);
         }
@@ -86,6 +85,7 @@ impl Session {
 
     /// Restarts a statement. A statement that runs in its own transaction gets a new transaction.
     pub(crate) fn again(&mut self, job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor) -> Flow {
+        job.results.truncate(working.results_before);
         working.own = working.own.map(|own| Txn::new(own.isolation()));
         working.work.restart();
         working.waits_for = waits_for;
@@ -217,7 +217,6 @@ impl Session {
         if working.tries_left > 0 {
             (working.tries_left, working.retries_since) = (RETRIES_MAX, None);
         }
-        job.results.truncate(working.results_before);
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {
             txn.forget();
         }

@@ -108,7 +108,7 @@ impl Tally {
                 }
             }
             (Tally::Pieces(pieces, _), _) if pieces.is_empty() => Datum::Null,
-            (Tally::Pieces(pieces, _), _) => joined(pieces, aggregate, number, checks),
+            (Tally::Pieces(pieces, _), _) => joined(pieces, aggregate, number, checks)?,
             (Tally::Spread(..), _) => unreachable!("a tally is made for its fold"),
         }))
     }
@@ -171,7 +171,7 @@ fn joined(
     aggregate: &Aggregate,
     number: usize,
     checks: &Checks,
-) -> Datum<'static> {
+) -> Result<Datum<'static>, Error> {
     checks.steps(8 * pieces.len());
     // As in MySQL, the later of two rows that ORDER BY does not tell apart comes first.
     if !aggregate.order.is_empty() {
@@ -204,11 +204,11 @@ fn joined(
         if !ends[0].is_empty() {
             return crate::function::too_long("json_arrayagg", checks);
         }
-        checks.warn("Warning", 1260, format!("Row {number} was cut by GROUP_CONCAT()"));
+        checks.doubt(1260, "HY000", || format!("Row {number} was cut by GROUP_CONCAT()"))?;
         all.truncate(max);
     }
     if ends[0].is_empty() && aggregate.args.iter().any(|arg| arg.ty.is_bytes()) {
-        return Datum::Bytes(all.into());
+        return Ok(Datum::Bytes(all.into()));
     }
-    Datum::text(all.utf8_chunks().next().map_or("", |chunk| chunk.valid()).to_owned())
+    Ok(Datum::text(all.utf8_chunks().next().map_or("", |chunk| chunk.valid()).to_owned()))
 }

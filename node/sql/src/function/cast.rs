@@ -194,7 +194,7 @@ fn bytes<'a>(bytes_max: Option<u32>, datum: &'a Datum<'a>, checks: &Checks) -> E
     };
     let Some(length) = bytes_max.map(|length| length as usize) else { return Ok(Datum::Bytes(bytes)) };
     if length > TEXT_BYTES_MAX {
-        return Ok(too_long("cast_as_binary", checks));
+        return too_long("cast_as_binary", checks);
     }
     if bytes.len() > length {
         checks.doubt(1292, "22007", || truncated(&format!("BINARY({length})"), datum))?;

@@ -28,6 +28,8 @@ pub struct Checks {
     pub zone: Zone,
     /// True while a generated column is computed.
     generating: Cell<bool>,
+    /// True if the expressions belong to a table's definition, and no session evaluates them.
+    is_stored: bool,
     /// True while an expression is evaluated that was stored under version 1 of the rules. Decimals then have 38 digits,
     /// and the classes of regular expressions hold ASCII only.
     pub first_rules: Cell<bool>,
@@ -81,9 +83,14 @@ impl Checks {
         mix(mix(self.seed).wrapping_add(self.draws.get().wrapping_mul(0x9e37_79b9_7f4a_7c15)))
     }
 
-    /// Creates the checks for a statement that writes. Questionable values cause errors instead of warnings.
+    /// Creates the checks for the expressions of a table's definition. Questionable values cause errors instead of warnings.
     pub fn strict() -> Checks {
-        Checks { strict: true, ..Checks::default() }
+        Checks { strict: true, is_stored: true, ..Checks::default() }
+    }
+
+    /// True while an expression of a table's definition is evaluated. Log entries depend on its value.
+    pub(super) fn evaluates_definition(&self) -> bool {
+        self.is_stored || self.generating.get()
     }
 
     /// Evaluates a generated column. Its value depends on neither the session's zone nor its rules for dates.

@@ -18,6 +18,8 @@ use plait_store::{Error, StepResult, Store, Txn, Verdict};
 pub(crate) struct Job {
     pub(crate) plan: Plan,
     pub(crate) results: Vec<StepResult>,
+    /// So many of the results belong to statements that have succeeded. The others are provisional.
+    pub(super) settled_results: usize,
     pub(crate) seqno: Option<Seqno>,
     pub(crate) depends_on: Seqno,
     pub(crate) phase: Phase,
@@ -78,6 +80,7 @@ impl Job {
         Job {
             plan,
             results: Vec::new(),
+            settled_results: 0,
             lacks_memory_since: None,
             seqno: None,
             depends_on: Seqno::ZERO,

@@ -34,7 +34,6 @@ impl Session {
 
     /// Undoes a statement, so that it begins again after the wait.
     pub(super) fn await_lease(&mut self, job: &mut Job, working: Box<Working>, due: Mono) -> Flow {
-        job.results.truncate(working.results_before);
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {
             txn.forget();
         }

@@ -110,7 +110,6 @@ impl Session {
         store: &Store,
         now: Mono,
     ) -> Flow {
-        job.results.truncate(working.results_before);
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {
             txn.forget();
         }

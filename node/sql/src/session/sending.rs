@@ -5,8 +5,9 @@
 
 use super::action::Action;
 use super::memory::admit_growth;
+use super::work::WaitsFor;
 use super::{Context, Flow, Job, Phase, Progress, Session};
-use plait_base::{Budget, Bytes, Mono, Seqno};
+use plait_base::{Budget, Bytes, Mono, Seqno, Sizing};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
 
@@ -30,6 +31,30 @@ pub(crate) struct Sending {
 }
 
 impl Session {
+    /// Describes the change whose next operation is `op`, which [`Progress::Order`] has returned. The result is its
+    /// effect on the size of the data, and the bytes that it has yet to put into the log.
+    pub fn weigh(&self, op: &Bytes, store: &Store) -> (Sizing, u64) {
+        let job = self.job.as_ref().expect("an operation belongs to a request");
+        let sizing = match &job.phase {
+            Phase::Commit { txn, .. } => txn.sizing(),
+            Phase::Work(working) => match (&working.waits_for, &working.own) {
+                (WaitsFor::Commit, Some(own)) => own.sizing(),
+                (WaitsFor::Operation, _) => Sizing::Keeps,
+                // Deletes need ids and hidden tables too, for example for a trigger or a lock.
+                _ => Sizing::Shrinks,
+            },
+            Phase::Next | Phase::Again(_) | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => {
+                match Op::decode(op) {
+                    Ok(op) if store.grows_catalogue(&op) => Sizing::Grows,
+                    _ => Sizing::Shrinks,
+                }
+            }
+        };
+
+        let later = job.sending.iter().flat_map(|sending| sending.rest.as_slice());
+        (sizing, later.chain([op]).map(|piece| piece.len() as u64).sum())
+    }
+
     /// Commits the open transaction, if there is one, and continues with `then`.
     pub(crate) fn commit(
         &mut self,

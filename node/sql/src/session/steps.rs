@@ -54,6 +54,9 @@ impl Steps {
             }
             *env.budget -= 1;
             if !self.begun {
+                if env.vars.read_only && self.steps[self.at].writes() {
+                    return Turn::Done(Err(crate::ddl::read_only()));
+                }
                 if let Err(error) = env.statement() {
                     return Turn::Done(Err(error));
                 }

@@ -232,8 +232,13 @@ impl Vars {
 
     /// Isolation level of a transaction that begins now.
     pub fn take_isolation(&mut self) -> Isolation {
-        self.read_only = self.next_read_only.take().unwrap_or(self.system.read_only);
+        self.take_access_mode();
         self.next_isolation.take().unwrap_or(self.isolation)
+    }
+
+    /// Decides whether a transaction that begins now may write.
+    pub fn take_access_mode(&mut self) {
+        self.read_only = self.next_read_only.take().unwrap_or(self.system.read_only);
     }
 
     /// `user@host`, the answer of `USER()`.

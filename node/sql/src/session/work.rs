@@ -364,7 +364,7 @@ impl Session {
             Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {
                 self.wait_for_memory(job, working, store, ctx.now.mono)
             }
-            Err(error) => Flow::Fail(error),
+            Err(error) => self.failed(job, working, error, store),
         }
     }
 

@@ -11,6 +11,7 @@ mod layouts;
 mod locks;
 mod memory;
 mod named;
+mod outcomes;
 mod pieces;
 mod queues;
 mod replay;

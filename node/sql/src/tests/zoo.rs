@@ -31,6 +31,9 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::ImportForgetsIndexes | Bug::ImportForgetsDefaults => {
             "tests::memory::a_node_that_has_joined_counts_as_the_others_do"
         }
+        Bug::RefusedKeepsResult => {
+            "tests::outcomes::a_statement_whose_operation_is_refused_gets_only_the_error"
+        }
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
         Bug::SnapshotMovesBlindly => "tests::queues::a_snapshot_moves_on_while_what_was_read_stands",

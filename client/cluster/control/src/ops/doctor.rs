@@ -289,6 +289,10 @@ fn service_checks(
     if let Some(parts) = super::budget::parts(&states.accounts) {
         put(Mark::Good, "budget", parts, None);
     }
+    let has_space = reading.findings.iter().all(|finding| finding.about != "disk");
+    if let Some(parts) = super::space::parts(ctx, &states.accounts).filter(|_| has_space) {
+        put(Mark::Good, "space", parts, None);
+    }
     for finding in reading.findings.iter().cloned() {
         put(if finding.serious { Mark::Bad } else { Mark::Warn }, finding.about, finding.found, finding.next);
     }

@@ -103,7 +103,12 @@ pub fn mode(accounts: &[Account]) -> &'static str {
 
 /// The findings that belong to no service: those of the disks, and of unfinished operations.
 pub(crate) fn of_nodes(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
-    let disks = accounts.iter().filter_map(|account| of_disk(ctx, account));
+    // A full share says more about a full disk than its free bytes do.
+    let share = super::space::finding(ctx, accounts);
+    let is_explained = |account: &&Account| account.is(|it| it.disk.is_some_and(|disk| disk.available == 0));
+    let others =
+        accounts.iter().filter(|account| !is_explained(account)).filter_map(|account| of_disk(ctx, account));
+    let disks = share.into_iter().chain(others);
     disks.chain(crate::operation::journal::finding(ctx).or_else(|| super::rotate::finding(ctx))).collect()
 }
 

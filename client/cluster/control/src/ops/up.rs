@@ -34,6 +34,8 @@ const READY_MAX: Duration = Duration::from_secs(30);
 const STOP_MAX: Duration = Duration::from_secs(8);
 /// Minimum free disk space needed to start a cluster, in bytes.
 pub const FREE_BYTES_MIN: u64 = 256 << 20;
+/// The free space that the supervisor's own files need at a later start.
+const RESTART_BYTES_MIN: u64 = 256 << 10;
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
@@ -437,13 +439,16 @@ fn check_directory(place: &Place) -> Res<Option<String>> {
         )
         .next("choose a local disk: --data-dir DIR"));
     }
-    if free_bytes < FREE_BYTES_MIN {
+    // Plait's nodes keep a reserve, in which they start. A cluster that has filled its disk must start to be emptied.
+    let has_reserve = Cluster::load(place).is_ok_and(|cluster| cluster.born && cluster.real().is_empty());
+    let bytes_min = if has_reserve { RESTART_BYTES_MIN } else { FREE_BYTES_MIN };
+    if free_bytes < bytes_min {
         return Err(Fail::unfit(
             format!("{} has too little space", dir.display()),
             format!(
                 "{} are free, and a cluster needs at least {}",
                 text::bytes(free_bytes),
-                text::bytes(FREE_BYTES_MIN)
+                text::bytes(bytes_min)
             ),
         )
         .next("free some, or choose another disk: --data-dir DIR"));

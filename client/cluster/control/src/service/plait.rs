@@ -10,7 +10,7 @@ use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
 use crate::ops::budget;
 use crate::ops::failover::{self, Moved};
-use crate::ops::{files, findings};
+use crate::ops::{files, findings, space};
 use crate::ports::{Block, local};
 use crate::real::Service;
 use crate::real::health::Report;
@@ -61,8 +61,13 @@ async fn probe_log(attempt: &Attempt<'_>, slot: Slot, service: Service) -> Probe
         Err(why) => return Probe::Failed(format!("{slot}: {why}")),
     };
 
-    if let Some(finding) = budget::exhausted(ctx, &attempt.states.accounts).filter(|_| reply.is_full) {
+    let accounts = &attempt.states.accounts;
+    let of_node = || space::full(ctx, accounts).or_else(|| budget::exhausted(ctx, accounts));
+    if let Some(finding) = reply.is_full.then(of_node).flatten() {
         return Probe::Barred(finding);
+    }
+    if reply.is_full && !reply.refusal.contains("memory") {
+        return Probe::Failed(format!("{slot}: {}", reply.refusal));
     }
     if reply.is_full && service == Service::Files {
         return Probe::Barred(budget::full_tree(ctx, &attempt.states.accounts));
@@ -379,8 +384,11 @@ impl Provider for Tree {
         let mut slots = node.map_or_else(|| attempt.states.answering(), |slot| vec![slot]);
         let obstacle = |slot: &Slot| {
             let account = &attempt.states.accounts[slot.at()];
-            let full =
-                findings::of_disk(attempt.ctx, account).filter(|_| account.is(|it| it.files_disk_full));
+            let cause = || {
+                space::full(attempt.ctx, &attempt.states.accounts)
+                    .or_else(|| findings::of_disk(attempt.ctx, account))
+            };
+            let full = account.is(|it| it.files_disk_full).then(cause).flatten();
             full.or_else(|| findings::of_mount(attempt.ctx, account))
         };
         let first = slots.iter().find_map(obstacle);

@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::fail::Finding;
 use crate::health::{Attempt, Probe};
 use crate::home::Place;
-use crate::ops::budget;
+use crate::ops::{budget, space};
 use crate::ports::local;
 use plait_library::resp::{Answer, AsyncConnection};
 use plait_proto::doors;
@@ -43,6 +43,9 @@ pub(super) async fn probe(attempt: &Attempt<'_>, port: u16, used_bytes: u64) -> 
         Probe::Refused(Finding { about: "cache", serious: true, found, next: Some(next) })
     };
     match refusal.split(' ').next().unwrap_or_default() {
+        "OOM" if refusal.contains(plait_base::headroom::DISK_FULL) => {
+            space::full(attempt.ctx, &attempt.states.accounts).map_or(Probe::Failed(refusal), Probe::Barred)
+        }
         "OOM" if refusal.contains("host.memory_bytes_max") => {
             let (ctx, accounts) = (attempt.ctx, &attempt.states.accounts);
             Probe::Barred(

@@ -5,6 +5,7 @@
 
 use super::tree::{self, Tree};
 use crate::disk::fault::Injected;
+use crate::disk::space::check_floor;
 use plait_base::kv::Part;
 use plait_replica::generations::{Each, Entries, Medium};
 use std::cell::Cell;
@@ -23,6 +24,7 @@ pub struct Side {
     tree: PathBuf,
     cache_bytes: u64,
     injected: Injected,
+    floor_bytes: u64,
     /// The file of each part, from its first write until its sync, with the number of bytes that are not synced.
     written: [Option<(File, usize)>; 2],
     bytes_read: Cell<u64>,
@@ -40,8 +42,8 @@ fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 impl Side {
-    pub fn new(tree: PathBuf, cache_bytes: u64, injected: Injected) -> Side {
-        Side { tree, cache_bytes, injected, written: [None, None], bytes_read: Cell::new(0) }
+    pub fn new(tree: PathBuf, cache_bytes: u64, injected: Injected, floor_bytes: u64) -> Side {
+        Side { tree, cache_bytes, injected, floor_bytes, written: [None, None], bytes_read: Cell::new(0) }
     }
 
     /// The size of both parts.
@@ -109,7 +111,9 @@ impl Medium for Side {
         self.injected.check_space().map_err(|error| error.to_string())?;
         // A handle from a checkpoint that was given up may belong to a file that is gone.
         self.written[part as usize].take_if(|_| at == 0);
+        let floor_bytes = self.floor_bytes;
         self.change(part, |file, unsynced| {
+            check_floor(file, at + bytes.len() as u64, bytes.len() as u64, floor_bytes)?;
             // One large value is one block.
             for piece in bytes.chunks(UNSYNCED_BYTES_MAX) {
                 file.write_all_at(piece, at)?;
@@ -184,7 +188,7 @@ mod tests {
     #[test]
     fn little_is_left_for_the_last_sync() {
         let dir = crate::scratch::Scratch::new("plain");
-        let (mut side, mut all) = (Side::new(dir.path().join("a"), 0, Injected::default()), Vec::new());
+        let (mut side, mut all) = (Side::new(dir.path().join("a"), 0, Injected::default(), 0), Vec::new());
         for size in [0, 100, UNSYNCED_BYTES_MAX - 1, 3 * UNSYNCED_BYTES_MAX + 5, 1 << 20, 1 << 20] {
             let bytes = vec![size as u8; size];
             side.write(Part::Plain, all.len() as u64, &bytes).unwrap();

@@ -1,6 +1,7 @@
 //! Packs as real files: one file for each pack, named by its number.
 
 use crate::disk::fault::Injected;
+use crate::disk::space::check_floor;
 use plait_replica::tree::packs::{PackDirectory, PackFile};
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::io::{ReadWriteFlags, preadv2};
@@ -10,17 +11,18 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-pub(super) struct Directory(PathBuf, Injected);
+/// The last field of both is the free space that the packs leave to the log.
+pub(super) struct Directory(PathBuf, Injected, u64);
 
-struct File(fs::File, Injected);
+struct File(fs::File, Injected, u64);
 
 impl Directory {
-    pub fn create(path: &Path, injected: Injected) -> io::Result<Directory> {
+    pub fn create(path: &Path, injected: Injected, floor_bytes: u64) -> io::Result<Directory> {
         fs::create_dir_all(path)?;
         if let Some(parent) = path.parent() {
             fs::File::open(parent)?.sync_all()?;
         }
-        Ok(Directory(path.to_owned(), injected))
+        Ok(Directory(path.to_owned(), injected, floor_bytes))
     }
 }
 
@@ -46,7 +48,7 @@ impl PackDirectory for Directory {
         if file.metadata()?.len() == 0 {
             fs::File::open(&self.0)?.sync_all()?;
         }
-        Ok(Arc::new(File(file, self.1.clone())))
+        Ok(Arc::new(File(file, self.1.clone(), self.2)))
     }
 
     fn remove(&self, number: u32) -> io::Result<()> {
@@ -74,6 +76,7 @@ impl PackFile for File {
         {
             return Err(full);
         }
+        check_floor(&self.0, at + bytes.len() as u64, bytes.len() as u64, self.2)?;
         self.0.write_all_at(bytes, at)
     }
 

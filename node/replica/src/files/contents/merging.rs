@@ -66,7 +66,7 @@ impl Replica {
             self.files.contents.merging = Merging::default();
             return;
         }
-        let may_merge = self.has_current_files(now) && !self.is_merging();
+        let may_merge = self.has_current_files(now) && !self.is_merging() && !self.disk.headroom.is_full();
         let contents = &mut self.files.contents;
         let merging = &mut contents.merging;
         if !std::mem::replace(&mut merging.begun, true) {

@@ -35,6 +35,10 @@ impl Unused {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.due.is_empty()
+    }
+
     /// Returns chunks whose time is over. Some of them may be in use again.
     pub fn expired(&mut self, now: Mono) -> Vec<Digest> {
         if now >= self.next_sweep {

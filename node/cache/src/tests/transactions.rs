@@ -1,0 +1,86 @@
+//! A transaction that is refused for want of memory or disk space has changed nothing, wherever the refusal strikes.
+
+use super::Pair;
+use super::undo::words;
+use plait_base::Headroom;
+use plait_base::budget::{Budget, Reading};
+
+/// Commands that are small when they are queued, and make more than 2 MiB when they run.
+const GREEDY: &[&str] = &[
+    "COPY jobs archive",
+    "SORT jobs ALPHA STORE archive",
+    "SETRANGE wide 5000000 x",
+    "SETBIT wide 90000000 1",
+    "BITFIELD wide SET u8 90000000 1",
+    "SETBIT a 9000000 1\nSETBIT b 9000000 1\nSETBIT c 9000000 1",
+    "EVAL \"return redis.call('COPY', 'jobs', 'archive')\" 0",
+    "EVAL \"return redis.pcall('COPY', 'jobs', 'archive')\" 0",
+    "EVAL \"for i = 1, 3000 do redis.call('SET', i, string.rep('x', 1000)) end\" 0",
+];
+
+/// The two ways to limit a change to 2 MiB.
+const LIMITS: [fn(&mut Pair); 2] = [
+    |pair| pair.server.budget = Budget::new(64 << 20, 0, Reading::default),
+    |pair| pair.server.set_headroom(&pair.primary, Headroom { bytes: 16 << 20, reserve_bytes: 1 << 20 }),
+];
+
+fn with_jobs() -> Pair {
+    let mut pair = Pair::new();
+    pair.open(1);
+    pair.text(1, "EVAL \"for i = 1, 2200 do redis.call('RPUSH', 'jobs', i .. string.rep('x', 1000)) end\" 0");
+    pair
+}
+
+#[test]
+fn a_refused_command_rolls_its_transaction_back() {
+    // So many commands make the transaction pause.
+    let long = "INCR n\n".repeat(1500);
+    for (limit, greedy) in LIMITS.iter().flat_map(|limit| GREEDY.iter().map(move |greedy| (limit, greedy))) {
+        for before in ["", "SET n 1\nPUBLISH news x\n", &long] {
+            let mut pair = with_jobs();
+            limit(&mut pair);
+
+            let answers = pair.text(1, &format!("MULTI\n{before}{greedy}\nDEL jobs\nSELECT 3\nEXEC"));
+            let last = answers.lines().last().expect("EXEC is answered");
+            assert!(last.starts_with("-EXECABORT Transaction discarded because of: OOM"), "{greedy}: {last}");
+
+            assert_eq!(pair.text(1, "DBSIZE\nLLEN jobs"), ":1\r\n:2200\r\n", "{greedy}");
+            pair.compare();
+        }
+    }
+}
+
+#[test]
+fn a_rollback_restores_the_connection_or_closes_it() {
+    for (command, closes) in [("SELECT 5", false), ("SUBSCRIBE news", true), ("HELLO 3", true)] {
+        let mut pair = with_jobs();
+        LIMITS[0](&mut pair);
+
+        let sent = pair.send(1, words(&format!("MULTI\n{command}\n{}\nEXEC", GREEDY[2])));
+        assert_eq!(sent.iter().any(|sent| matches!(sent.then, crate::Then::Close(_))), closes, "{command}");
+        if !closes {
+            assert_eq!(pair.text(1, "LLEN jobs"), ":2200\r\n");
+        }
+    }
+}
+
+#[test]
+fn other_errors_stop_nothing() {
+    let answers = with_jobs().text(1, "MULTI\nINCR jobs\nDEL jobs\nEXEC");
+    assert!(answers.contains("*2\r\n-WRONGTYPE") && answers.ends_with(":1\r\n"), "{answers}");
+}
+
+#[test]
+fn a_full_disk_refuses_growth_and_admits_removals() {
+    let mut pair = with_jobs();
+    pair.server.set_headroom(&pair.primary, Headroom { bytes: 0, reserve_bytes: 48 << 20 });
+
+    for growth in
+        ["SET a 1", "EXPIRE jobs 100", "PUBLISH news x", "EVAL \"return redis.call('SET', 'a', 1)\" 0"]
+    {
+        assert!(pair.text(1, growth).contains("OOM The disk is full"), "{growth}");
+    }
+    for removal in ["LTRIM jobs 0 99", "MULTI\nLPOP jobs\nEXEC", "DEL jobs", "FLUSHALL"] {
+        assert!(!pair.text(1, removal).contains("OOM"), "{removal}");
+    }
+}

@@ -1,0 +1,146 @@
+//! A statement has one outcome, whichever of its steps is refused.
+
+use crate::tests::kit::*;
+use crate::*;
+use plait_base::Sizing;
+
+const SCHEMA: &[&str] = &[
+    "CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, n INT, body TEXT)",
+    "CREATE TABLE other (id INT PRIMARY KEY)",
+    "INSERT INTO t VALUES (1, 1, 'one'), (2, 2, 'two')",
+    "CREATE FUNCTION noted (x INT) RETURNS INT BEGIN INSERT INTO other VALUES (x); RETURN x; END",
+    "CREATE PROCEDURE note (x INT) INSERT INTO other VALUES (x)",
+];
+
+/// The statements that come before a write in its session, the write, and its effect on the size of the data.
+const WRITES: &[(&str, &str, Sizing)] = &[
+    ("", "INSERT INTO t (n) VALUES (3)", Sizing::Grows),
+    ("", "INSERT IGNORE INTO t VALUES (1, 1, ''), (7, 7, '')", Sizing::Grows),
+    ("", "INSERT INTO t VALUES (1, 0, '') ON DUPLICATE KEY UPDATE body = 'longer'", Sizing::Grows),
+    ("", "INSERT INTO other SELECT id FROM t", Sizing::Grows),
+    ("", "REPLACE INTO t VALUES (1, 1, 'uno')", Sizing::Keeps),
+    ("", "UPDATE t SET n = n + 1 WHERE id = 1", Sizing::Keeps),
+    ("", "UPDATE t SET body = ''", Sizing::Shrinks),
+    ("", "DELETE FROM t", Sizing::Shrinks),
+    ("", "TRUNCATE t", Sizing::Shrinks),
+    ("", "DROP TABLE t", Sizing::Shrinks),
+    ("", "ALTER TABLE t ADD more INT", Sizing::Grows),
+    ("", "CREATE TABLE copy AS SELECT * FROM t", Sizing::Grows),
+    ("", "CREATE DATABASE more", Sizing::Grows),
+    ("", "SELECT noted(5)", Sizing::Grows),
+    ("", "SET @x = noted(5)", Sizing::Grows),
+    ("", "DO noted(5)", Sizing::Grows),
+    ("", "CALL note(5)", Sizing::Grows),
+    ("PREPARE s FROM 'INSERT INTO other VALUES (5)'", "EXECUTE s", Sizing::Grows),
+    ("BEGIN; INSERT INTO other VALUES (5)", "COMMIT", Sizing::Grows),
+    ("BEGIN; INSERT INTO other VALUES (5)", "BEGIN", Sizing::Grows),
+    ("BEGIN; INSERT INTO other VALUES (5)", "START TRANSACTION WITH CONSISTENT SNAPSHOT", Sizing::Grows),
+    ("BEGIN; INSERT INTO other VALUES (5)", "LOCK TABLES t READ", Sizing::Grows),
+    ("SET autocommit = 0; INSERT INTO other VALUES (5)", "SET autocommit = 1", Sizing::Grows),
+    ("SET autocommit = 0; DELETE FROM t", "DROP TABLE other", Sizing::Shrinks),
+];
+
+fn prepared(before: &str) -> (Cluster, Session) {
+    plant();
+    let mut cluster = Cluster::with(&[]);
+    let mut session = cluster.session(1);
+    for text in SCHEMA.iter().copied().chain(before.split_terminator(';')) {
+        done(&mut cluster, &mut session, text);
+    }
+    (cluster, session)
+}
+
+/// Sends a request, and refuses its operation with the number `refused`. Also returns the sizing of each operation.
+fn refusing(before: &str, text: &str, refused: usize) -> (Result<Reply, Error>, Vec<Sizing>) {
+    let (mut cluster, mut session) = prepared(before);
+    session.start(Request::Sql { text: text.into(), multi: true }).expect("nothing is under way");
+
+    let mut sizings = Vec::new();
+    loop {
+        let op = match cluster.nodes[0].run(&mut session) {
+            Progress::Order(op) => op,
+            Progress::Reply { reply, .. } => return (reply, sizings),
+            other => unreachable!("nothing waits: {other:?}"),
+        };
+        let is_refused = sizings.len() == refused;
+        sizings.push(session.weigh(&op, &cluster.nodes[0].store).0);
+
+        let full = Error::Sql { code: 1114, state: "HY000", message: "full".into() };
+        session.resume(if is_refused { Err(full) } else { Ok(cluster.order(op)) });
+    }
+}
+
+#[test]
+fn a_statement_whose_operation_is_refused_gets_only_the_error() {
+    for (before, write, _) in WRITES {
+        let (reply, operations) = refusing(before, write, usize::MAX);
+        assert!(reply.is_ok() && !operations.is_empty(), "{write}: {reply:?}");
+
+        for refused in 0..operations.len() {
+            let (reply, _) = refusing(before, write, refused);
+            assert!(
+                matches!(reply, Err(Error::Sql { code: 1114, .. })),
+                "{write}, operation {refused}: {reply:?}"
+            );
+
+            let (reply, _) = refusing(before, &format!("SELECT 1; {write}; SELECT 2"), refused);
+            assert!(
+                matches!(&reply, Err(Error::After { done, .. }) if done.len() == 1),
+                "{write}: {reply:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_that_is_refused_is_not_acknowledged_first() {
+    for text in ["START TRANSACTION WITH CONSISTENT SNAPSHOT", "LOCK TABLES t READ"] {
+        let (mut cluster, mut session) = prepared("");
+        cluster.nodes[0].may_read = false;
+
+        let reply = sql(&mut cluster, &mut session, text);
+        assert!(matches!(reply, Err(Error::NotPrimary { .. })), "{text}: {reply:?}");
+    }
+}
+
+#[test]
+fn each_write_is_weighed_by_what_it_does_to_the_data() {
+    for (before, write, expected) in WRITES {
+        let (_, sizings) = refusing(before, write, usize::MAX);
+        let heaviest =
+            [Sizing::Grows, Sizing::Keeps, Sizing::Shrinks].into_iter().find(|it| sizings.contains(it));
+        assert_eq!(heaviest, Some(*expected), "{write}: {sizings:?}");
+    }
+}
+
+#[test]
+fn a_read_only_session_refuses_each_step_that_writes() {
+    let mut cluster = Cluster::with(&[pairs("t")]);
+    let mut session = cluster.session(1);
+    cluster.run(&mut session, vec![insert("t", 1, 1)]).unwrap();
+    done(&mut cluster, &mut session, "SET SESSION TRANSACTION READ ONLY");
+
+    for step in [insert("t", 2, 2), put("t", 1, 2), update("t", 1, 2), add("t", 1, 2), delete("t", 1)] {
+        let isolation = plait_store::Isolation::default();
+        for request in
+            [Request::Script { isolation, steps: vec![step.clone()] }, Request::Run(vec![step.clone()])]
+        {
+            let reply = cluster.ask(&mut session, request).reply;
+            assert!(matches!(reply, Err(Error::Sql { code: 1792, .. })), "{step:?}: {reply:?}");
+        }
+    }
+    assert_eq!(pairs_of(&cluster.run(&mut session, vec![scan("t")]).unwrap().results[0]), [(1, 1)]);
+}
+
+#[test]
+fn a_strict_write_stores_no_value_that_a_function_has_cut() {
+    let cut = [("REPEAT('x', 17000000)", 1301), ("GROUP_CONCAT(body)", 1260)];
+    for (value, expected) in cut {
+        let (mut cluster, mut session) = prepared("SET group_concat_max_len = 4");
+        let insert = format!("INSERT INTO t (body) SELECT {value} FROM t");
+
+        let reply = sql(&mut cluster, &mut session, &insert);
+        assert!(matches!(reply, Err(Error::Sql { code, .. }) if code == expected), "{value}: {reply:?}");
+        done(&mut cluster, &mut session, &format!("SET sql_mode = ''; {insert}"));
+    }
+}
