@@ -17,10 +17,18 @@ pub struct SmallDisk(pub PathBuf);
 impl SmallDisk {
     /// Mounts the disk. Prints a message and returns `None` if this user may not mount.
     fn at(dir: &Path, mib: u32) -> Option<SmallDisk> {
+        let disk = SmallDisk::if_allowed(dir, mib);
+        need::met("mount", disk.is_some(), "of a tmpfs is not allowed to this user");
+        disk
+    }
+
+    /// Mounts the disk, if this user may do that.
+    pub fn if_allowed(dir: &Path, mib: u32) -> Option<SmallDisk> {
         let size = format!("size={mib}m");
-        let ran = run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(dir), MOUNT_MAX);
-        need::met("mount", ran.code == Some(0), "of a tmpfs is not allowed to this user")
-            .then(|| SmallDisk(dir.to_owned()))
+        let mut mount = Command::new("mount");
+        mount.args(["-t", "tmpfs", "-o", &size, "tmpfs"]).arg(dir);
+        let is_mounted = need::on_path("mount") && run(&mut mount, MOUNT_MAX).code == Some(0);
+        is_mounted.then(|| SmallDisk(dir.to_owned()))
     }
 
     fn again(&self, options: &str) {

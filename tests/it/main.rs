@@ -46,6 +46,7 @@ mod scripts;
 mod simulator;
 mod site;
 mod sizes;
+mod space;
 mod sql;
 mod stories;
 mod surface;

@@ -3,6 +3,8 @@
 mod greedy;
 mod growth;
 mod requests;
+mod restart;
+mod schema;
 
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::wait;

@@ -29,6 +29,12 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// With this budget, a row may have 6 MiB and a change of the cache 18 MiB. The cache's share is 28 MiB.
 const SMALL_BUDGET: (&str, &str) = ("host.memory_bytes_max", "290MiB");
 
+/// With these settings, the disk is full long before the memory.
+const SMALL_DISK: [(&str, &str); 2] = [("host.disk_bytes_max", "32MiB"), ("limits.segment_bytes", "2MiB")];
+
+/// The name of each service's refusal that adds data until no more is taken.
+const FULL_SHARE: &str = "a full share";
+
 /// How many combinations of the lesser dimensions are run, such as the ways to commit a transaction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Coverage {
@@ -101,6 +107,31 @@ fn the_files() {
     let cluster = cluster_with("outcomes-files", &[SMALL_BUDGET]);
     if files::are_usable(&cluster, &cluster.start()) {
         law::assert_all(files::refusals::REFUSALS.iter().map(|refusal| files::run(&cluster, refusal)));
+    }
+}
+
+#[test]
+fn sql_refused_by_a_full_disk() {
+    let full = sql::refusals::BY_THE_BUDGET.iter().find(|it| it.name == FULL_SHARE).unwrap();
+    run_sql(&SMALL_DISK, &[std::slice::from_ref(full)], Coverage::Sample);
+}
+
+#[test]
+fn the_cache_refused_by_a_full_disk() {
+    let cluster = cluster_with("outcomes-cache-disk", &SMALL_DISK);
+    cluster.start();
+    cache::prepare(&cluster);
+
+    let full = cache::refusals::REFUSALS.iter().find(|it| it.name == FULL_SHARE).unwrap();
+    law::assert_all([cache::run(&cluster, full, Coverage::Sample)]);
+}
+
+#[test]
+fn the_files_refused_by_a_full_disk() {
+    let cluster = cluster_with("outcomes-files-disk", &SMALL_DISK);
+    if files::are_usable(&cluster, &cluster.start()) {
+        let full = files::refusals::REFUSALS.iter().find(|it| it.name == FULL_SHARE).unwrap();
+        law::assert_all([files::run(&cluster, full)]);
     }
 }
 

@@ -67,7 +67,7 @@ pub const REFUSALS: &[Refusal] = &[
         ..NONE
     },
     Refusal {
-        name: "a full share",
+        name: crate::outcomes::FULL_SHARE,
         codes: &["OOM"],
         strikes: is_refused_when_full,
         is_sampled: true,

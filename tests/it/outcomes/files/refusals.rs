@@ -69,7 +69,7 @@ pub const REFUSALS: &[Refusal] = &[
         ..NONE
     },
     Refusal {
-        name: "a full share",
+        name: crate::outcomes::FULL_SHARE,
         codes: &["ENOSPC"],
         strikes: |write| matches!(write.kind, Kind::Adds | Kind::Grows),
         renew: fill_share,

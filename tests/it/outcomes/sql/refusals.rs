@@ -276,7 +276,7 @@ pub const BY_THE_BUDGET: &[Refusal] = &[
         ..AIMED
     },
     Refusal {
-        name: "a full share",
+        name: crate::outcomes::FULL_SHARE,
         codes: &["1114"],
         strikes: stores_body,
         begin: fill_share,
