@@ -1,11 +1,10 @@
 //! What all trials have in common: their verdict's fields, their directory, and their end at a signal.
 
-use plait_tests::cluster::{Cluster, Process, binary, run};
+use plait_tests::cluster::{Cluster, Running, binary, run};
 use plait_tests::load::Load;
-use plait_tests::wait;
 use serde_json::Value;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(60);
@@ -50,18 +49,14 @@ fn every_trial_leaves_the_same_files_and_counts_each_request_once() {
 
 fn a_hangup_ends_no_load_under_nohup(cluster: &Cluster) {
     let mut nohup = Command::new("nohup");
-    nohup
-        .arg(binary("plait"))
-        .args(["load", "bank", "--for", "3s", "--json", "--name", "t"])
-        .env("PLAIT_HOME", &cluster.home);
-    let load =
-        nohup.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("it starts");
-    wait::until("the load has begun", LIMIT, || {
-        let latest = cluster.dir().join("runs/latest").read_link().unwrap_or_default();
-        if latest.to_string_lossy().ends_with("-bank") { Ok(()) } else { Err(format!("{latest:?}")) }
-    });
-    Process::of(load.id()).expect("it runs").signal(libc::SIGHUP);
-    let verdict: Value =
-        serde_json::from_slice(&load.wait_with_output().expect("it ends").stdout).expect("JSON");
-    assert_eq!(verdict["span_s"], 3.0, "{verdict}");
+    nohup.arg(binary("plait")).args("load bank --for 1h --json --progress json --name t".split(' '));
+
+    let running = Running::start(nohup.env("PLAIT_HOME", &cluster.home));
+    let process = running.process().expect("it runs");
+    let load = Load::watch(running);
+
+    process.signal(libc::SIGHUP);
+    load.confirms(500);
+    assert!(process.alive());
+    load.valid();
 }

@@ -281,9 +281,7 @@ impl Cluster {
 
     /// Runs a `plait` command in the background. [`Running::end`] waits for it.
     pub fn begin(&self, words: &[&str]) -> Running {
-        let mut command = self.command(words);
-        let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
-        Running { child: child.expect("plait starts") }
+        Running::start(&mut self.command(words))
     }
 
     pub fn status(&self) -> Value {
@@ -405,6 +403,11 @@ pub struct Running {
 }
 
 impl Running {
+    pub fn start(command: &mut Command) -> Running {
+        let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        Running { child: child.expect("the command starts") }
+    }
+
     /// Takes the command's standard error, to read it while the command runs.
     pub fn take_errors(&mut self) -> ChildStderr {
         self.child.stderr.take().expect("it is piped, and taken once")

@@ -31,7 +31,11 @@ impl Load {
             words.extend(["--clients", "6"]);
         }
 
-        let mut running = cluster.begin(&words);
+        Load::watch(cluster.begin(&words))
+    }
+
+    /// Like [`Load::begin`], for a load that was started with `--json --progress json`.
+    pub fn watch(mut running: Running) -> Load {
         let lines = BufReader::new(running.take_errors()).lines().map_while(Result::ok);
 
         let progress = Arc::new(Mutex::new(Progress::default()));

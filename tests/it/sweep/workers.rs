@@ -3,6 +3,7 @@
 use super::programs::{failures, has, program, start, sweep};
 use super::{ORDERS, verdict};
 use crate::readings::list;
+use plait_tests::cluster::generous_scale;
 use serde_json::json;
 
 /// The first worker's `INSERT INTO orders (name) VALUES (?)`.
@@ -30,6 +31,7 @@ fn a_crash_doubles_a_job_unless_it_is_one_transaction() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_job_that_is_popped_and_not_noted_is_lost() {
     let Some(cluster) = start("sweep-pop") else { return };
     let swept =
@@ -42,6 +44,7 @@ fn a_job_that_is_popped_and_not_noted_is_lost() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_late_order_is_no_loss_and_a_late_duplicate_is_found() {
     let Some(cluster) = start("sweep-late") else { return };
     let cases = ["request-lost", "answer-lost"].map(|failure| format!("--case={failure}:{INSERT}"));
@@ -58,6 +61,7 @@ fn a_late_order_is_no_loss_and_a_late_duplicate_is_found() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_requests_of_settle_and_of_a_process_in_the_background_get_failures() {
     let Some(cluster) = start("sweep-later") else { return };
     let swept = verdict(&sweep(&cluster, "enqueue", &["--settle", &program("drain"), "--orders", ORDERS]), 1);
@@ -79,10 +83,13 @@ fn the_requests_of_settle_and_of_a_process_in_the_background_get_failures() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_pool_that_leaks_is_found_and_later_cases_still_count() {
     let Some(cluster) = start("sweep-leak") else { return };
+    // A sound case must recover within this time, also on a busy machine.
+    let limit = format!("{}s", 3 * generous_scale().parse::<u32>().expect("a whole number"));
     let swept = verdict(
-        &sweep(&cluster, "ask pool", &["--worker", &program("leaking-server pool"), "--wait-limit", "2s"]),
+        &sweep(&cluster, "ask pool", &["--worker", &program("leaking-server pool"), "--wait-limit", &limit]),
         1,
     );
 
