@@ -237,7 +237,9 @@ test("a lab is started from the list, and finished on its own cluster", async ()
 });
 
 test("the page of each lab is readable, before and after the prediction", async () => {
-  for (const { id } of (await cluster.json("lab", "ls")).labs) {
+  // The nightly tier opens all of them.
+  const { labs } = await cluster.json("lab", "ls");
+  for (const { id } of process.env.PLAIT_ALL_LABS ? labs : labs.slice(0, 3)) {
     const lab = await cluster.json("lab", "start", id);
     await shows("#labs h3", lab.title);
     assert.ok(!(await page.textContent(".prose")).includes("`"), id);

@@ -57,6 +57,7 @@ mod long {
     use super::*;
 
     #[test]
+    #[ignore = "nightly"]
     fn both_sides_get_the_same_faults_and_nothing_stays() {
         let cluster = Cluster::new("compare");
         let base = cluster.base.to_string();

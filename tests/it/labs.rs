@@ -116,6 +116,7 @@ fn try_lab(id: &str) {
 macro_rules! lab {
     ($test:ident, $id:literal) => {
         #[test]
+        #[ignore = "nightly"]
         fn $test() {
             try_lab($id);
         }
@@ -124,6 +125,14 @@ macro_rules! lab {
 
 // `tests/build.rs` writes a call of this macro for each folder in `labs/`.
 include!(concat!(env!("OUT_DIR"), "/labs.rs"));
+
+#[test]
+fn a_lab_of_each_service_can_be_solved() {
+    let learner = Learner::new("services");
+    for id in ["02-conflict", "13-cache-forgets", "15-one-file"] {
+        sit(&learner, id);
+    }
+}
 
 #[test]
 fn the_program_lists_each_lab_that_is_tested() {

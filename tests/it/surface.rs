@@ -425,16 +425,10 @@ fn the_fields_of_the_real_services_are_kept() {
     }
 }
 
-mod users_timing {
-    use super::*;
-    use plait_tests::turn::{Company, Turn};
-
-    /// A benchmark waits until the machine is quiet.
-    #[test]
-    fn the_fields_of_the_benchmarks_are_kept() {
-        if ["mariadbd", "redis-server", "sysbench"].into_iter().all(need::on_path) {
-            let _alone = Turn::take(Company::Alone);
-            check_story(&stories::BENCH);
-        }
+/// This is slow on a busy machine, because a benchmark first waits up to 30 s for a quiet one.
+#[test]
+fn the_fields_of_the_benchmarks_are_kept() {
+    if ["mariadbd", "redis-server", "sysbench"].into_iter().all(need::on_path) {
+        check_story(&stories::BENCH);
     }
 }

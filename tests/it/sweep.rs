@@ -150,6 +150,7 @@ fn accuses_no_sound_checkout(cluster: &Cluster) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_faulty_checkout_is_found_and_no_sound_one() {
     if has_drivers() {
         let cluster = shop("sweep-all");
@@ -256,6 +257,7 @@ fn what_was_not_seen_or_not_tried_is_not_valid() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn work_that_is_left_for_later_is_checked_after_it_has_settled() {
     if !has_drivers() {
         return;

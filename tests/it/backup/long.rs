@@ -126,6 +126,7 @@ fn freeze_at(home: &Home, words: &[&str], word: &str) -> (Server, Process) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_kill_a_full_disk_and_damage_harm_neither_the_cluster_nor_an_older_backup() {
     let Some(home) = Home::up() else { return };
     let id = home.create();

@@ -104,6 +104,7 @@ fn the_fields_of_grades_are_kept() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_student_keeps_the_file_sees_the_case_and_exports_each_attempt() {
     if !has_drivers() {
         return;

@@ -3,7 +3,7 @@
 use super::{Broken, KILL, WAIT_MAX, each_step, is_whole};
 use plait_tests::cluster::{Cluster, Process, run};
 use plait_tests::need;
-use plait_tests::sql::Session;
+use plait_tests::raw::Raw;
 use std::process::Command;
 
 /// The processes that have this word as an argument, and an argument in the cluster's home.
@@ -20,6 +20,7 @@ fn processes(cluster: &Cluster, word: &str) -> Vec<Process> {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_step_of_a_drill_and_of_a_rotation_fails_and_is_killed() {
     let cluster = Cluster::up("steps");
     for deed in ["cut", "stop"] {
@@ -40,12 +41,13 @@ fn each_step_of_a_drill_and_of_a_rotation_fails_and_is_killed() {
     let rotate = || cluster.command(&["rotate", "--set", "host.sql_connections_max=444"]);
     assert!(each_step(&cluster.home, rotate, |_| is_whole(&cluster)).starts_with("out node out"));
     for node in 1..=3 {
-        assert_eq!(Session::open(&cluster, node).rows("SELECT @@max_connections"), ["444"]);
+        assert_eq!(Raw::open(&cluster, node).rows("SELECT @@max_connections"), ["444"]);
     }
     assert_eq!(processes(&cluster, "--guard"), []);
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
     if !need::on_path("restic") {
         return;
@@ -61,7 +63,7 @@ fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
     let is_as_before = || {
         is_whole(&cluster);
         assert_eq!(cluster.status()["port_base"], cluster.base);
-        assert_eq!(Session::open(&cluster, 2).rows("SELECT @@max_connections"), ["333"]);
+        assert_eq!(Raw::open(&cluster, 2).rows("SELECT @@max_connections"), ["333"]);
         assert!(!backups.join("work").exists());
     };
     sql("CREATE TABLE later (id INT AUTO_INCREMENT PRIMARY KEY)");

@@ -7,6 +7,7 @@ use plait_tests::wait;
 
 /// These share one cluster, because Galera takes long to start. Each but the last leaves it healthy.
 #[test]
+#[ignore = "nightly"]
 fn each_incident_of_an_operator_is_diagnosed() {
     let Some(cluster) = start("real-operator", &[]) else { return };
     servers_that_refuse_or_hold_their_clients_are_not_called_available(&cluster);
@@ -146,6 +147,7 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available(cluster: &
 }
 
 #[test]
+#[ignore = "nightly"]
 fn productions_own_files_start_and_their_promises_are_told() {
     let files = Cluster::new("real-files");
     let my_cnf = [
@@ -191,6 +193,7 @@ fn productions_own_files_start_and_their_promises_are_told() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_probe_commits_on_all_nodes_under_other_defaults() {
     let files = Cluster::new("real-defaults-files");
     let my_cnf = files.home.join("my.cnf");

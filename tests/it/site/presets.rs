@@ -10,6 +10,7 @@ fn is_frozen(process: &Process) -> bool {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_shop_passes_its_drill() {
     let site = Site::new();
     let Some(up) = site.up("site", &[]) else { return };

@@ -305,6 +305,9 @@ fn each_forbidden_move_is_refused(project: &Project) {
 
 #[test]
 fn a_commit_goes_from_integration_to_production() {
+    if !need::program("git") {
+        return;
+    }
     let project = Project::new();
     let first = project.commit(1);
     for branch in ["staging", "production", "master"] {
@@ -463,6 +466,7 @@ fn a_release_that_answers_500_stops_at_its_environment(project: &Project) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_deploy_meets_a_failure_in_each_phase() {
     let project = Project::new();
     stage(&project, 1);
@@ -475,6 +479,7 @@ fn a_deploy_meets_a_failure_in_each_phase() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_files_of_a_project_configure_its_site() {
     let project = Project::new();
     let rules = "            rules:\n                '\\.secret$': { allow: false }\n            headers: { X-Note: 'a \"b\" $c;' }\n";

@@ -125,6 +125,7 @@ fn a_refusal_of_sql_is_that_of_a_minority(cluster: &Cluster) {
 
 /// The health checks share this cluster, because Galera takes long to start.
 #[test]
+#[ignore = "nightly"]
 fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() {
     let Some(cluster) = crate::real::start("sweep-real", &[]).filter(|_| has_drivers()) else { return };
     make_tables(&cluster);
@@ -152,6 +153,7 @@ fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() 
 }
 
 #[test]
+#[ignore = "nightly"]
 fn wordpress_doubles_a_comment_and_its_site_is_as_it_was_afterwards() {
     if !need::site() || !need::program("curl") {
         return;

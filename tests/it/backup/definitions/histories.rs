@@ -321,6 +321,7 @@ fn history(seed: u64) -> usize {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_history_gives_the_same_answers_after_a_restore_and_after_a_dump() {
     let number = |name| std::env::var(name).ok().and_then(|text| text.parse::<u64>().ok());
     let (first, count) = (number("PROPTEST_RNG_SEED").unwrap_or(0), number("PROPTEST_CASES").unwrap_or(200));

@@ -11,6 +11,7 @@ fn serves(project: &Project, environment: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_step_of_a_deploy_fails_and_is_killed() {
     let project = Project::new();
     project.commit(1);
@@ -69,6 +70,7 @@ fn ready_for_a_sync() -> Option<Project> {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn staging_keeps_its_code_and_data_if_a_sync_is_killed_in_its_deploy() {
     let Some(project) = ready_for_a_sync() else { return };
     let sync = Broken::at(&project.site.home, project.command("environment sync"), 11, KILL);
@@ -107,6 +109,7 @@ fn staging_keeps_its_code_whichever_step_of_a_sync_ends_it() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_project_behaves_as_the_guides_of_the_cloud_say() {
     super::settings::a_project_behaves_as_the_guides_of_the_cloud_say();
 }

@@ -37,6 +37,7 @@ fn a_rotation_cuts_no_request_off(site: &Site) {
 
 /// Many POSTs are under way at the moment at which a killed unit is taken out. A drill has too few to meet it each time.
 #[test]
+#[ignore = "nightly"]
 fn no_post_fails_that_begins_after_a_kill() {
     let site = Site::new();
     if start(&site).is_none() {
@@ -68,6 +69,7 @@ fn no_post_fails_that_begins_after_a_kill() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_step_of_scaling_and_of_a_drill_fails_and_is_killed() {
     let site = Site::new();
     if start(&site).is_none() {
