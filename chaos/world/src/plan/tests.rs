@@ -176,7 +176,8 @@ fn a_refused_setting_is_named_with_its_place_and_its_values() {
 #[test]
 fn each_field_of_each_kind_of_fault_is_named_if_it_is_spoiled() {
     let mut kinds = std::collections::BTreeMap::new();
-    for (seed, profile) in (0..500).flat_map(|seed| [(seed, "swarm-std"), (seed, RECOVERIES)]) {
+    let plans = (0..500).flat_map(|seed| [(seed, "swarm-std"), (seed, RECOVERIES)]);
+    for (seed, profile) in plans.chain([(1, "small-disks")]) {
         let faults = draw(seed, profile).expect("the profile exists").faults;
         kinds.extend(faults.into_iter().map(|fault| (fault.kind.name(), serde_json::json!(fault))));
     }

@@ -20,7 +20,7 @@ const GREEDY: &[&str] = &[
 
 /// The two ways to limit a change to 2 MiB.
 const LIMITS: [fn(&mut Pair); 2] = [
-    |pair| pair.server.budget = Budget::new(64 << 20, 0, Reading::default),
+    |pair| pair.server.budget = Budget::new(96 << 20, 0, Reading::default),
     |pair| pair.server.set_headroom(&pair.primary, Headroom { bytes: 16 << 20, reserve_bytes: 1 << 20 }),
 ];
 

@@ -141,6 +141,8 @@ fn a_strict_write_stores_no_value_that_a_function_has_cut() {
 
         let reply = sql(&mut cluster, &mut session, &insert);
         assert!(matches!(reply, Err(Error::Sql { code, .. }) if code == expected), "{value}: {reply:?}");
-        done(&mut cluster, &mut session, &format!("SET sql_mode = ''; {insert}"));
+
+        done(&mut cluster, &mut session, "SET sql_mode = ''");
+        done(&mut cluster, &mut session, &insert);
     }
 }
