@@ -542,8 +542,8 @@ fn dependencies_have_licences_we_accept() {
     let banned = strings("bans", "deny");
     assert!(!accepted.is_empty() && !banned.is_empty(), "deny.toml lists licences and banned crates");
     let output = std::process::Command::new(env!("CARGO"))
-        .args(["metadata", "--format-version", "1", "--locked", "--offline"])
-        // Packages for other operating systems were not downloaded.
+        .args(["metadata", "--format-version", "1", "--locked"])
+        // Cargo downloads the packages that the build has not needed. Those for other operating systems are left out.
         .args(["--filter-platform", "x86_64-unknown-linux-gnu"])
         .current_dir(root())
         .output()

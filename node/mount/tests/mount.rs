@@ -10,6 +10,7 @@ use plait_base::Draws;
 use plait_files::op::Change;
 use plait_files::{Ino, Request, Stale};
 use plait_mount::{Backend, Mount, Options};
+use plait_tests::need;
 use rustix::fs::{FallocateFlags, Timestamps};
 use rustix::io::Errno;
 use std::fs::{self, File, OpenOptions, Permissions};
@@ -35,11 +36,15 @@ fn folder(test: &str, node: usize) -> PathBuf {
     folder
 }
 
+fn can_mount() -> bool {
+    plait_mount::available()
+        .map_or_else(|why| need::met("fuse", false, &format!("can't be used: {why}")), |_| true)
+}
+
 impl Two {
     /// Returns `None` if mounting is not possible on this machine.
     fn new(test: &str, cache: Duration) -> Option<Two> {
-        if let Err(why) = plait_mount::available() {
-            println!("skipped: {why}");
+        if !can_mount() {
             return None;
         }
         let [a, b, _] = cluster::cluster();
@@ -245,12 +250,15 @@ fn locks_exclude_other_nodes_and_carry_the_content() {
 
 #[test]
 fn a_process_that_waits_for_a_lock_can_be_killed() {
+    if !need::on_path("flock") {
+        return;
+    }
     let Some(two) = Two::new("killed", Duration::ZERO) else { return };
     fs::write(two.path(0, "lock"), "").unwrap();
     let holder = two.open(0, "lock");
     holder.lock().unwrap();
     let flock = Command::new("flock").arg(two.path(1, "lock")).arg("true").stdin(Stdio::null()).spawn();
-    let Ok(mut waiter) = flock else { return println!("skipped: the program flock is missing") };
+    let mut waiter = flock.unwrap();
     wait_until("nobody waits for the lock", || two.nodes[1].waiting_locks() == 1);
     waiter.kill().unwrap();
     assert!(!waiter.wait().unwrap().success());
@@ -284,8 +292,8 @@ fn a_write_that_fails_later_is_reported_once() {
 
 #[test]
 fn a_mount_ends_while_it_is_used() {
-    if let Err(why) = plait_mount::available() {
-        return println!("skipped: {why}");
+    if !can_mount() {
+        return;
     }
     let folder = folder("busy", 0);
     let [node, ..] = cluster::cluster();
@@ -310,8 +318,8 @@ fn a_dead_process_leaves_a_mount_that_can_be_cleared() {
         io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
         return;
     }
-    if let Err(why) = plait_mount::available() {
-        return println!("skipped: {why}");
+    if !can_mount() {
+        return;
     }
     let folder = folder("dead", 0);
     assert!(!plait_mount::clear(&folder).unwrap());

@@ -4,6 +4,7 @@ use super::{assert_no_node_has_ended, up_within};
 use plait_tests::cluster::{Cluster, run};
 
 use plait_tests::tree::root;
+use plait_tests::turn::{Company, Turn};
 use std::process::Command;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ fn survives(mebibytes: u32, seconds: u64) {
     if !crate::sweep::has_drivers() {
         return;
     }
+    let _alone = Turn::take(Company::Alone);
     let cluster = Cluster::new("greedy");
     up_within(&cluster, mebibytes << 10).ok();
 

@@ -202,8 +202,8 @@ mod tests {
 
     #[test]
     fn a_submodule_is_exported_as_committed_or_named_as_missing() {
-        if std::process::Command::new("git").arg("--version").output().is_err() {
-            return println!("skipped: git is not installed");
+        if !plait_tests::need::program("git") {
+            return;
         }
 
         let dir = std::env::temp_dir().join(format!("plait submodule {}", std::process::id()));

@@ -129,8 +129,9 @@ impl Bench {
     }
 
     pub fn signal(&mut self, n: usize, name: &str) {
-        let pid = self.child(n).id().to_string();
-        assert!(Command::new("kill").args([format!("-{name}"), pid]).status().unwrap().success());
+        // Each shell has this command. The program of that name may be missing.
+        let kill = format!("kill -{name} {}", self.child(n).id());
+        assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());
     }
 
     pub fn kill(&mut self, n: usize) {
