@@ -2,6 +2,7 @@
 
 use super::programs::{failures, start};
 use super::{RESET, STOCK, line};
+use crate::readings::list;
 use plait_tests::need;
 use plait_tests::tree::root;
 use serde_json::Value;
@@ -38,10 +39,21 @@ fn finds(swept: Option<Value>, harm: &str, failure: &str) {
     assert!(swept["findings"].as_array().is_some_and(|all| all.iter().any(is_it)), "{swept:#}");
 }
 
+/// The verdict must be "valid".
 #[track_caller]
 fn spares(swept: Option<Value>) {
     let Some(swept) = swept else { return };
+    assert!(swept["verdict"] == "valid" && !failures(&swept, "sound").is_empty(), "{swept:#}");
+}
+
+/// The sweep must find no harm, and its verdict must be "unknown" for no other reasons than these.
+#[track_caller]
+fn only_doubts(swept: Option<Value>, reasons: &[&str]) {
+    let Some(swept) = swept else { return };
     assert!(failures(&swept, "harmful").is_empty() && !failures(&swept, "sound").is_empty(), "{swept:#}");
+
+    let is_expected = |doubt: &Value| reasons.iter().any(|reason| doubt.to_string().contains(reason));
+    assert!(swept["verdict"] == "unknown" && list(&swept["doubts"]).iter().all(is_expected), "{swept:#}");
 }
 
 #[test]
@@ -107,7 +119,8 @@ fn sequelize() {
 #[ignore = "nightly"]
 fn bullmq() {
     finds(served("queue bullmq-1.34", &[]), "stuck", "refused");
-    spares(served("queue bullmq", &[]));
+    // A retry changes the queue's statistics, and its search for stalled jobs follows a timer.
+    only_doubts(served("queue bullmq", &[]), &["to review", "came late or only in some runs"]);
 }
 
 #[test]
@@ -116,9 +129,10 @@ fn laravel() {
     let queue =
         |worker: &str| sweep(&format!("{LARAVEL} push"), &["--worker", &format!("{LARAVEL} {worker}")]);
     finds(queue("work"), "stuck", "conflict");
-    spares(queue("work fixed"));
+    only_doubts(queue("work fixed"), &["it depends on a lock"]);
     finds(sweep(&format!("{LARAVEL} read"), &["--stale-reads"]), "lost", "stale-read");
-    spares(sweep(&format!("{LARAVEL} read fixed"), &["--stale-reads"]));
+    // The repair reads from the connection that has written.
+    only_doubts(sweep(&format!("{LARAVEL} read fixed"), &["--stale-reads"]), &["no read could be stale"]);
 }
 
 #[test]
