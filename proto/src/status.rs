@@ -211,6 +211,8 @@ pub struct Disk {
     pub is_freeing: bool,
     /// Events, and files that were moved aside.
     pub other: u64,
+    /// The segments of the log that checkpoints can free.
+    pub log: u64,
     /// The least space that is kept for the log.
     pub reserve: u64,
     /// The space that the data may still take.

@@ -22,7 +22,7 @@ const BATCH: u64 = 50;
 /// The cluster must end before its disk is unmounted, so it comes first.
 struct OnSmallDisk {
     cluster: Cluster,
-    _disk: Option<SmallDisk>,
+    tmpfs: Option<SmallDisk>,
     mebibytes: u32,
 }
 
@@ -35,7 +35,7 @@ fn on_small_disk(test: &str, mebibytes: u32, settings: &[(&str, &str)]) -> OnSma
     for (key, value) in settings {
         cluster.set(key, value);
     }
-    OnSmallDisk { cluster, _disk: disk, mebibytes }
+    OnSmallDisk { cluster, tmpfs: disk, mebibytes }
 }
 
 fn small(test: &str) -> OnSmallDisk {
@@ -256,6 +256,30 @@ fn files_fill_the_disk_and_are_removed() {
         fs::remove_file(path(3, file)).expect("a removal is admitted");
     }
     disk.assert_grows_again();
+}
+
+#[test]
+fn a_deletion_frees_the_log_although_another_program_has_taken_the_rest() {
+    let disk = small("space-foreign");
+    if !need::met("mount", disk.tmpfs.is_some(), "of a tmpfs is not allowed to this user") {
+        return;
+    }
+    disk.start_with_table();
+    rewrite_sessions(&disk.cluster, 1500, 0..3);
+    disk.cluster.down();
+
+    let free_bytes = || (u64::from(disk.mebibytes) << 20).saturating_sub(used_bytes(&disk.cluster.home));
+    fs::write(disk.cluster.home.join("foreign"), vec![1; free_bytes() as usize - (5 << 20)]).unwrap();
+    disk.cluster.start();
+
+    let mut connection = cache(&disk.cluster);
+    assert_eq!(connection.ask(&["DBSIZE"]).expect("it is answered"), Answer::Integer(1500));
+    connection.ask(&["FLUSHALL"]).expect("it is answered");
+    disk.assert_grows_again();
+    wait::until("the log is cut", LIMIT, || match free_bytes() >> 20 {
+        40.. => Ok(()),
+        mebibytes => Err(format!("{mebibytes} MiB are free")),
+    });
 }
 
 #[test]

@@ -64,6 +64,8 @@ pub struct SpaceStatus {
     pub removed: u64,
     pub is_freeing: bool,
     pub other: u64,
+    /// The log's closed segments.
+    pub log: u64,
     pub reserve: u64,
     /// What the data may still take of this share.
     pub available: u64,
@@ -220,6 +222,7 @@ impl Replica {
             removed: space.contents.saturating_sub(files),
             is_freeing: self.files.contents.has_expiring(),
             other: space.other,
+            log: self.consensus.log_closed_bytes(),
             reserve: self.disk.own_headroom.reserve_bytes,
             available: if own.capacity == 0 { 0 } else { self.disk.own_headroom.available_bytes() },
             refuses: self.disk.headroom.is_full(),

@@ -2,7 +2,7 @@
 //!
 //! The nodes of a local cluster divide their disk's free space, and the space that they already take, in equal shares. So a
 //! node that is down keeps its share, and a share changes only with the files of other programs.
-//! Invariant: checkpoints and packs never take the disk's last bytes, whatever the measurements say. Those are for the logs,
+//! Invariant: packs and large checkpoints never take the disk's last bytes, whatever the measurements say. Those are for the logs,
 //! because a node ends if it can't write its log.
 
 use super::{Done, Report};

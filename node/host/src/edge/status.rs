@@ -62,11 +62,25 @@ fn disk(space: SpaceStatus) -> Disk {
         removed,
         is_freeing,
         other,
+        log,
         reserve,
         available,
         refuses,
     } = space;
-    Disk { share, is_capped, rows, cache, files, removed, is_freeing, other, reserve, available, refuses }
+    Disk {
+        share,
+        is_capped,
+        rows,
+        cache,
+        files,
+        removed,
+        is_freeing,
+        other,
+        log,
+        reserve,
+        available,
+        refuses,
+    }
 }
 
 pub fn of(account: &Account) -> NodeStatus {

@@ -35,12 +35,13 @@ fn uses(ctx: &Context, slot: Slot, disk: Disk) -> Vec<(u64, &'static str, String
 fn describe(ctx: &Context, slot: Slot, disk: Disk) -> String {
     let named = uses(ctx, slot, disk).into_iter().filter(|(size, ..)| *size >= NAMED_BYTES_MIN);
     let parts: Vec<String> = named.map(|(size, name, _)| format!("{name} {}, ", bytes(size))).collect();
+    let log = if disk.log > disk.reserve { "log" } else { "reserve for the log" };
     format!(
-        "{slot} has {} left of its share of {}: {}reserve for the log {}",
+        "{slot} has {} left of its share of {}: {}{log} {}",
         bytes(disk.available),
         bytes(disk.share),
         parts.concat(),
-        bytes(disk.reserve)
+        bytes(disk.log.max(disk.reserve))
     )
 }
 

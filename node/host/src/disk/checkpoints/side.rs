@@ -17,6 +17,8 @@ use std::path::{Path, PathBuf};
 /// A file is synced whenever this much was appended. The log's syncs wait behind each of these, and one sync of a whole
 /// checkpoint would take so long that the leader hands over.
 const UNSYNCED_BYTES_MAX: usize = 2 << 20;
+/// A file is small if it has at most one such part of the free space.
+const SMALL_PARTS: u64 = 8;
 /// A file is shortened in steps of this size, for the same reason.
 const FREED_BYTES_MAX: u64 = 32 << 20;
 
@@ -111,9 +113,11 @@ impl Medium for Side {
         self.injected.check_space().map_err(|error| error.to_string())?;
         // A handle from a checkpoint that was given up may belong to a file that is gone.
         self.written[part as usize].take_if(|_| at == 0);
-        let floor_bytes = self.floor_bytes;
+        let end = at + bytes.len() as u64;
+        // A small checkpoint may take some of the floor. Once the data is deleted, nothing else can free the log.
+        let floor_bytes = self.floor_bytes.min(SMALL_PARTS * end);
         self.change(part, |file, unsynced| {
-            check_floor(file, at + bytes.len() as u64, bytes.len() as u64, floor_bytes)?;
+            check_floor(file, end, bytes.len() as u64, floor_bytes)?;
             // One large value is one block.
             for piece in bytes.chunks(UNSYNCED_BYTES_MAX) {
                 file.write_all_at(piece, at)?;
