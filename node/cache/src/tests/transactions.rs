@@ -18,9 +18,9 @@ const GREEDY: &[&str] = &[
     "EVAL \"for i = 1, 3000 do redis.call('SET', i, string.rep('x', 1000)) end\" 0",
 ];
 
-/// The two ways to limit a change to 2 MiB.
+/// The two ways to limit a change to 2 MiB. The budget gives the cache a large share, so that it is not full.
 const LIMITS: [fn(&mut Pair); 2] = [
-    |pair| pair.server.budget = Budget::new(96 << 20, 0, Reading::default),
+    |pair| pair.server.budget = Budget::new(64 << 20, 2 << 30, Reading::default),
     |pair| pair.server.set_headroom(&pair.primary, Headroom { bytes: 16 << 20, reserve_bytes: 1 << 20 }),
 ];
 
