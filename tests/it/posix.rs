@@ -36,6 +36,7 @@ fn directory(test: &str, suite: &str) -> Option<(Cluster, PathBuf)> {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn pjdfstest_finds_no_difference_to_posix() {
     let root = fs::metadata("/proc/self").expect("a process").uid() == 0;
     if !need::met("root", root, "is needed to act as another user") {
@@ -72,6 +73,7 @@ sendfile = 1
 /// `fsx` changes one file at random, and compares it with a copy in memory. It opens the file through a symbolic
 /// link, which points to the mounts of two nodes in turns.
 #[test]
+#[ignore = "nightly"]
 fn fsx_finds_no_difference_to_memory() {
     let Some((cluster, _)) = directory("fsx", "fsx") else { return };
     let [settings, link, next] = ["settings.toml", "file", "next"].map(|name| cluster.home.join(name));

@@ -65,6 +65,7 @@ fn each_of_twenty_backups_is_one_instant_while_nodes_die() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn each_of_four_backups_is_one_instant_while_nodes_die() {
     each_is_one_instant(4);
 }
