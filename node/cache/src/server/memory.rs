@@ -1,5 +1,5 @@
 //! What commands may take of the node's memory, beside their keys: for a change on its way, an answer, or a subscription.
-//! A change must also fit the [headroom](plait_base::headroom) of the disks.
+//! A change must also fit the [`headroom`] of the disks.
 //!
 //! Invariant: a command that is refused for want of memory or disk space has changed nothing.
 
