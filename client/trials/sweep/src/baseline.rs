@@ -281,7 +281,10 @@ impl Runner<'_> {
             );
         }
 
-        let bypassed = runs[runs.len() - 1].bypassed.intersection(&runs[runs.len() - 2].bypassed);
+        // One run may meet somebody else's connection, and one may miss the application's.
+        let ports: BTreeSet<&String> = runs.iter().flat_map(|ran| &ran.bypassed).collect();
+        let runs_with = |port: &String| runs.iter().filter(|ran| ran.bypassed.contains(port)).count();
+        let bypassed = ports.into_iter().filter(|port| runs_with(port) > 1);
         doubts
             .extend(bypassed.map(|port| format!("{port} was used, where no failure can be aimed; {advice}")));
         let stepwise = baseline.requests.iter().find(|request| request.commits_in_steps);
