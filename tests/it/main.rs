@@ -51,6 +51,7 @@ mod sql;
 mod stories;
 mod surface;
 mod sweep;
+mod syncs;
 mod tools;
 mod transactions;
 mod trials;
