@@ -91,7 +91,7 @@ fn the_tests_reuse_each_crate_of_the_clusters_build() {
     assert!(of_cluster.len() > 200);
 
     // These are the packages of `./tests/run`, and of `cargo test --release`.
-    for selection in ["--workspace --exclude plait-tier-b", "-e normal,build,dev"] {
+    for selection in ["--workspace", "-e normal,build,dev"] {
         let of_tests = crates(selection);
         assert_eq!(of_cluster.difference(&of_tests).collect::<Vec<_>>(), [""; 0], "{selection}");
     }

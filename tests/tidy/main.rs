@@ -150,6 +150,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-tier-b",
         &[
             "plait-base",
+            "plait-check",
+            "plait-load",
             "plait-replica",
             "plait-host",
             "plait-proto",

@@ -1,53 +1,38 @@
-//! A client of the cache: it increments a counter through any node, and reads the counter on any replica.
-//!
-//! The returned values must never decrease, and never exceed the number of increments sent.
+//! Runs commands of the cache over the protocol of Redis.
 
-use crate::clients::{NODES, Shared};
-use plait_base::Draws;
-use plait_wire::resp::Answer;
-use std::time::Duration;
+use plait_load::Answer;
+use plait_wire::resp;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::time::{sleep, timeout};
 use turmoil::net::TcpStream;
 
 pub const PRIMARY_PORT: u16 = 6379;
 pub const REPLICA_PORT: u16 = 6380;
-const PATIENCE: Duration = Duration::from_millis(500);
-/// Number of answers that the client must get after the last fault.
-const LAST_ANSWERS: u32 = 12;
 
-pub async fn count(seed: u64, shared: Shared) -> turmoil::Result {
-    let mut draws = Draws::new(seed, "cache", 0);
-    let (mut seen, mut sent, mut last_answers) = (0, 0, 0);
-    while last_answers < LAST_ANSWERS {
-        sleep(Duration::from_millis(draws.below(100))).await;
-        let (node, writes) = (*draws.pick(&NODES), draws.chance(500));
-        let (port, command) = if writes { (PRIMARY_PORT, "INCR n") } else { (REPLICA_PORT, "GET n") };
-        sent += i64::from(writes);
-        let Ok(Some(n)) = timeout(PATIENCE, ask(node, port, command)).await else { continue };
-        if !(seen + i64::from(writes)..=sent).contains(&n) {
-            let why = format!(
-                "{node} answers {n} to {command}, after {seen} was seen and {sent} increments were sent"
-            );
-            shared.book().violations.push(why);
-        }
-        seen = n;
-        last_answers += u32::from(shared.book().faults_over);
-    }
-    Ok(())
-}
+/// An open connection that is logged in.
+pub struct Connection(TcpStream);
 
-/// Returns the counter's value. `None`: the command was refused, or the connection broke.
-async fn ask(node: &str, port: u16, command: &str) -> Option<i64> {
-    let mut stream = TcpStream::connect((node, port)).await.ok()?;
-    stream.write_all(format!("AUTH plait\r\n{command}\r\n").as_bytes()).await.ok()?;
-    let mut bytes = Vec::new();
-    while stream.read_buf(&mut bytes).await.ok()? > 0 {
-        match Answer::all(&bytes).expect("a node answers in RESP2").get(1) {
-            Some(Answer::Nil) => return Some(0),
-            Some(answer) => return answer.number(),
-            None => {}
+impl Connection {
+    pub async fn open(node: &str, replica: bool) -> turmoil::Result<Connection> {
+        let port = if replica { REPLICA_PORT } else { PRIMARY_PORT };
+        let mut connection = Connection(TcpStream::connect((node, port)).await?);
+
+        match connection.ask("AUTH plait").await? {
+            Answer::Done(_) => Ok(connection),
+            other => Err(format!("no login: {other:?}").into()),
         }
     }
-    None
+
+    /// Sends one command for each line, and returns the answer to the last one.
+    pub async fn ask(&mut self, commands: &str) -> turmoil::Result<Answer> {
+        self.0.write_all(format!("{commands}\n").as_bytes()).await?;
+
+        let mut bytes = Vec::new();
+        while self.0.read_buf(&mut bytes).await? > 0 {
+            let answers = resp::Answer::all(&bytes).expect("a node answers in RESP2");
+            if let Some(last) = answers.into_iter().nth(commands.lines().count() - 1) {
+                return Ok(last.into());
+            }
+        }
+        Err("the connection has ended".into())
+    }
 }

@@ -19,6 +19,19 @@ pub struct Medium {
 }
 
 impl Medium {
+    /// Replaces all files by those of another medium. Of its log, only the durable part is copied.
+    pub fn copy_from(&self, other: &Medium) {
+        use disk::Disk;
+        let log = other.disk();
+        self.disk().wipe();
+        for file in log.list().expect("files in memory can be listed") {
+            self.disk().place(file, &log.read(file).expect("it was listed"));
+        }
+
+        *self.kv() = other.kv().clone();
+        *self.contents() = other.contents().copied();
+    }
+
     pub fn disk(&self) -> MutexGuard<'_, SimDisk> {
         self.disk.lock().expect("nothing panics with a disk locked")
     }

@@ -1,5 +1,5 @@
-//! One hash of everything that leaves a node: bytes on connections, changes on disk, steps of checkpoints, and the
-//! clients' answers, each with its simulated time.
+//! One hash of everything that leaves a node: bytes on connections, changes on disk and steps of checkpoints,
+//! each with its simulated time.
 
 use plait_base::Digest;
 use std::sync::{Arc, Mutex};

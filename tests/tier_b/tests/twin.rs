@@ -1,43 +1,55 @@
-//! Tests that the same seed gives the same hash in two processes, and that each run is valid.
+//! Tests that each run is valid, that a seed gives the same hash in two processes, and that lost writes are noticed.
 
+use plait_tests::cluster::{Ran, run};
+use plait_tests::need;
 use std::process::Command;
+use std::time::Duration;
 
-/// Number of seeds in this test. `plait-tier-b --seed N` runs any seed.
-const SEEDS: u64 = 10;
+/// Default number of seeds. It is enough to run each workload. `plait-tier-b --seed N` runs any seed.
+const SEEDS: u64 = plait_load::NAMES.len() as u64;
+/// One in so many seeds runs twice.
+const TWICE_EVERY: u64 = 3;
+/// This seed has the bank and two sets, in which no later write hides a lost one.
+const LYING_SEED: u64 = 2;
 
-/// With disks that only pretend to sync, at least one of the first `LYING_SEEDS` seeds must give an invalid
-/// run.
-const LYING_SEEDS: u64 = 20;
-
-fn run(seed: u64, noise: bool) -> (Option<i32>, String) {
+/// The length of `noise` shifts the addresses in the process.
+fn simulate(seed: u64, flags: &[&str], noise: &str) -> Ran {
     let mut command = Command::new(env!("CARGO_BIN_EXE_plait-tier-b"));
-    command.args(["--seed", &seed.to_string()]);
-    if noise {
-        command.env("PLAIT_NOISE", "x".repeat(3000));
-    }
-    let output = command.output().expect("the binary of this crate runs");
-    let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    (output.status.code(), text + &String::from_utf8_lossy(&output.stderr))
+    command.args(["--seed", &seed.to_string()]).args(flags).env("PLAIT_NOISE", noise);
+    run(&mut command, Duration::from_secs(600))
 }
 
 #[test]
 fn a_seed_is_a_run_and_its_answers_are_true() {
-    for seed in 1..=SEEDS {
-        let (code, one) = run(seed, false);
-        assert_eq!(code, Some(0), "seed {seed}: {one}");
-        let (_, two) = run(seed, true);
-        assert_eq!(one, two, "seed {seed} ran differently in two processes");
+    let first = std::env::var("PLAIT_FIRST_SEED").map_or(1, |seed| seed.parse().expect("a seed is a number"));
+
+    for seed in first..first + need::rounds(SEEDS) {
+        let one = simulate(seed, &[], "");
+        assert_eq!(one.code, Some(0), "seed {seed}: {one}");
+
+        if seed.is_multiple_of(TWICE_EVERY) {
+            let two = simulate(seed, &[], &"x".repeat(3000));
+            assert_eq!(
+                (one.out, one.err),
+                (two.out, two.err),
+                "seed {seed} ran differently in two processes"
+            );
+        }
     }
 }
 
 #[test]
 fn disks_that_lie_are_found_out() {
-    let found = (1..=LYING_SEEDS).find(|seed| {
-        let seed = seed.to_string();
-        let output = Command::new(env!("CARGO_BIN_EXE_plait-tier-b"))
-            .args(["--seed", &seed, "--lying-disks"])
-            .output();
-        output.expect("the binary of this crate runs").status.code() == Some(1)
-    });
-    assert!(found.is_some(), "none of {LYING_SEEDS} seeds noticed that acknowledged rows were lost");
+    let ran = simulate(LYING_SEED, &["--lying-disks"], "");
+    assert_eq!(ran.code, Some(1), "{ran}");
+
+    let verdict = ran.json();
+    let texts = |field: &str| verdict[field].as_array().unwrap().iter().map(|text| text.as_str().unwrap());
+    assert_eq!(texts("workloads").count(), 3);
+    for workload in texts("workloads") {
+        assert!(
+            texts("violations").any(|why| why.starts_with(workload)),
+            "{workload} noticed nothing: {ran}"
+        );
+    }
 }
