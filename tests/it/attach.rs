@@ -213,8 +213,10 @@ fn a_fourth_machine_watches_loads_and_backs_up() {
     it.attach();
     it.desk.whole();
     it.store_a_row();
+    let mut seconds = 1;
     wait::until("a load is large enough for a verdict", WAIT_MAX, || {
-        let ran = it.desk.plait(&["load", "bank", "--for", "2s", "--json"]);
+        seconds *= 2;
+        let ran = it.desk.plait(&["load", "bank", "--for", &format!("{seconds}s"), "--json"]);
         if ran.code == Some(3) {
             return Err(ran.to_string());
         }

@@ -4,9 +4,11 @@ use super::case::{Case, Place};
 use super::client::{Client, Protocol, node_port, words};
 use super::commands::{COMMANDS, Command, failing};
 use super::forms::{Form, WATCHED_KEY_CHANGED};
+use crate::outcomes::PATIENCE;
 use crate::outcomes::law::{ACKNOWLEDGED, UNKNOWN};
 use plait_client::resp::Answer;
 use plait_tests::cluster::Cluster;
+use plait_tests::wait;
 
 /// A `quorum` database that no case uses.
 const SELECT_BALLAST: &str = "SELECT 15";
@@ -180,6 +182,14 @@ fn fill(admin: &mut Client, bytes: usize) {
 
 fn remove_some_ballast(admin: &mut Client) {
     admin.ok(SELECT_BALLAST);
+    // A disk's share is measured now and then, so the ballast may have overshot it.
+    wait::until("the cache has room", PATIENCE, || {
+        admin.ok("RPOP ballast");
+        match &admin.pipeline(&[words("APPEND probe x")])[..] {
+            [Answer::Integer(_)] => Ok(()),
+            other => Err(format!("{other:?}")),
+        }
+    });
     admin.ok("RPOP ballast 2");
 }
 

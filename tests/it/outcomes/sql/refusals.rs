@@ -381,9 +381,12 @@ fn fill_share(_: &Cluster, admin: &mut Raw) {
     admin.ok("CREATE DATABASE ballast");
     admin.ok("CREATE TABLE ballast.t (id INT AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)");
 
-    for size in [1_000_000, 20_000] {
-        repeat_until_full(admin, |_| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))"));
-    }
+    // A node may lack the memory to make a large row before the share is full.
+    let insert = |size| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))");
+    let refusal = (0..2000).find_map(|_| admin.query(&insert(1_000_000)).error());
+    assert!(matches!(refusal, Some(1041 | 1105 | 1114)), "{refusal:?}");
+
+    repeat_until_full(admin, |_| insert(20_000));
 }
 
 /// Creates wide tables without rows. Each node measures its own memory, so each must refuse one.
