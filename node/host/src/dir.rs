@@ -19,10 +19,18 @@ pub fn unfit(dir: &Path, error: &io::Error) -> Exit {
     Exit::Environment(format!("the data directory {} can't be used: {error}; {next}", dir.display()))
 }
 
+/// Creates a directory and its missing ancestors, and syncs each new name.
+fn create_durably(dir: &Path) -> io::Result<()> {
+    let dir = std::path::absolute(dir)?;
+    let missing = dir.ancestors().take_while(|path| !path.exists()).count();
+    fs::create_dir_all(&dir)?;
+    dir.ancestors().skip(1).take(missing).try_for_each(|parent| fs::File::open(parent)?.sync_all())
+}
+
 /// Creates the directory if necessary, makes it private to this user, and locks it. Dropping the returned
 /// file releases the lock.
 pub fn open(dir: &Path) -> Result<fs::File, Exit> {
-    fs::create_dir_all(dir)
+    create_durably(dir)
         .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(0o700)))
         .map_err(|error| unfit(dir, &error))?;
     let path = dir.join("lock");

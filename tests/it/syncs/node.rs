@@ -134,12 +134,7 @@ impl Node {
         let local = self.path("upload");
         fs::write(&local, &marker).unwrap();
 
-        // An upload fails before its first byte if the node takes a second to create its file.
-        let ran = wait::until("an upload begins", WAIT_MAX, || {
-            let ran =
-                self.cluster.plait(&["files", "put", local.to_str().unwrap(), &format!("var/{marker}")]);
-            if ran.err.contains("no such file") { Err(ran.err) } else { Ok(ran) }
-        });
+        let ran = self.cluster.plait(&["files", "put", local.to_str().unwrap(), &format!("var/{marker}")]);
         if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
     }
 

@@ -264,7 +264,13 @@ impl Api for FilesApi {
                 None => self.files.create(directory, &name, Kind::File, mode).await.map_err(refused)?.ino,
             };
             self.files.copy(&path, ino, true, content).await?;
-            self.files.find(&path).await?
+            // A refusal would tell the client to append the same bytes again.
+            let unread = |_| {
+                Status::unknown(format!(
+                    "{path}: the bytes were appended, but the file's size can't be read now"
+                ))
+            };
+            self.files.find(&path).await.map_err(unread)?
         } else {
             self.files.replace(&path, (directory, name.clone().into()), mode, content).await?
         };

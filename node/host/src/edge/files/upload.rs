@@ -22,6 +22,8 @@ use tower::Service;
 
 /// Size of the pieces in which file content is transferred: in gRPC messages, to the log and to other nodes.
 pub(super) const PIECE_BYTES: usize = 1 << 20;
+/// Maximum number of files that one upload creates.
+const CREATIONS_MAX: usize = 5;
 
 fn cut_short() -> Status {
     Status::aborted("the upload: it ended before its last message")
@@ -119,6 +121,20 @@ impl Files {
         opened.await.unwrap_or(Err(Errno::NotConnected))
     }
 
+    /// Creates and opens a file without a name. The node frees it if the answer to its creation takes a second, as after a
+    /// change of the leader. Then another one is created.
+    async fn create_unnamed(&self, parent: Ino, mode: u16) -> Result<Open, Errno> {
+        let (uid, gid) = crate::sys::user();
+        for _ in 0..CREATIONS_MAX {
+            let created = self.make(Change::CreateUnnamed { parent, mode, umask: 0, uid, gid }).await?;
+            match self.open(created.ino).await {
+                Err(Errno::NotFound) => {}
+                opened => return opened,
+            }
+        }
+        Err(Errno::Again)
+    }
+
     /// Writes a content to a file: at its end if `append` is true, otherwise from its beginning.
     pub(super) async fn copy(
         &self,
@@ -146,10 +162,8 @@ impl Files {
         content: Content,
     ) -> Result<Attr, Status> {
         let refused = |errno| failed(path, errno);
-        let (uid, gid) = crate::sys::user();
-        let ino =
-            self.make(Change::CreateUnnamed { parent, mode, umask: 0, uid, gid }).await.map_err(refused)?.ino;
-        let _open = self.open(ino).await.map_err(refused)?;
+        let open = self.create_unnamed(parent, mode).await.map_err(refused)?;
+        let ino = open.1;
         self.copy(path, ino, false, content).await?;
         self.make(Change::Name { ino, parent, name, replace: true }).await.map_err(refused)
     }
