@@ -172,6 +172,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-load",
             "plait-consensus",
             "plait-sql",
+            "plait-store",
             "plait-replica",
             "plait-wire",
         ],

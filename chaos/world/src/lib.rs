@@ -6,6 +6,7 @@
 
 pub mod invariant;
 pub mod marks;
+pub mod model;
 pub mod plan;
 pub mod run;
 pub mod workload;

@@ -11,6 +11,7 @@ mod draw;
 pub mod fields;
 pub(crate) mod floods;
 mod laggards;
+mod models;
 mod names;
 mod recoveries;
 mod written;
@@ -162,6 +163,15 @@ pub struct LimitsPlan {
     /// If set, the size of the pieces of a write-set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writeset_piece_bytes: Option<usize>,
+    /// If set, the size of the largest write-set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writeset_bytes_max: Option<u64>,
+    /// If set, the number of a node's proposals that may wait for a verdict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proposals_max: Option<usize>,
+    /// If set, each node's budget for its memory. Only the fault `low_memory` uses any of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget_bytes: Option<u64>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -197,6 +207,9 @@ impl LimitsPlan {
             purge_interval_ms: None,
             memory_bytes_max: None,
             writeset_piece_bytes: None,
+            writeset_bytes_max: None,
+            proposals_max: None,
+            budget_bytes: None,
         }
     }
 
@@ -226,6 +239,8 @@ impl LimitsPlan {
         }
         limits.capacity.bytes = self.memory_bytes_max.unwrap_or(u64::MAX);
         limits.writeset_piece_bytes = self.writeset_piece_bytes.unwrap_or(limits.writeset_piece_bytes);
+        limits.store.writeset_bytes_max = self.writeset_bytes_max.unwrap_or(limits.store.writeset_bytes_max);
+        limits.proposals_max = self.proposals_max.unwrap_or(limits.proposals_max);
         limits.store.id_block = self.id_block;
         limits.store.tombstone_seqnos_max = self.tombstone_seqnos_max;
         limits
@@ -383,6 +398,8 @@ pub enum FaultKind {
     },
     /// The node's share of its disk has only so many bytes.
     SmallDisk { node: u8, bytes: u64 },
+    /// So many bytes of the node's budget for memory are in use.
+    LowMemory { node: u8, used_bytes: u64 },
 }
 
 impl FaultKind {
@@ -428,10 +445,11 @@ impl FaultKind {
         "forced_wipe",
         "slow_transfer",
         "small_disk",
+        "low_memory",
     ];
 
-    /// The name of the kind that only the profile `small-disks` draws.
-    pub const OF_SMALL_DISKS: &'static str = "small_disk";
+    /// The names of the kinds that make nodes refuse requests. Only profiles whose clients expect that draw them.
+    pub const SHORTAGES: [&'static str; 2] = ["small_disk", "low_memory"];
 
     /// The names of the kinds that only the profile [`RECOVERIES`] draws.
     pub const OF_RECOVERIES: [&'static str; 3] = ["wipe_next", "forced_wipe", "slow_transfer"];
@@ -483,6 +501,7 @@ impl FaultKind {
             FaultKind::ForcedWipe { .. } => 37,
             FaultKind::SlowTransfer { .. } => 38,
             FaultKind::SmallDisk { .. } => 39,
+            FaultKind::LowMemory { .. } => 40,
         }
     }
 
@@ -518,6 +537,7 @@ impl FaultKind {
             | WipeNext { node }
             | SlowTransfer { node, .. }
             | SmallDisk { node, .. }
+            | LowMemory { node, .. }
             | Full { node } => vec![node],
             ForcedWipe { node, other } => [node].into_iter().chain(other).collect(),
             Cut { a, b } => vec![a, b],
@@ -601,6 +621,9 @@ impl FaultKind {
                 if *checkpoints { "checkpoint" } else { "snapshot" }
             ),
             SmallDisk { node, bytes } => format!("the disk of n{node} has only {bytes} bytes"),
+            LowMemory { node, used_bytes } => {
+                format!("n{node} is short of memory: {used_bytes} bytes are in use")
+            }
             Full { node } => format!("the disk of n{node} is full"),
             Upgrade { clean, .. } => {
                 let how = if *clean { "stopped" } else { "killed" };

@@ -210,6 +210,8 @@ pub fn run_driven(
         (Verdict::Invalid, None)
     } else if plan.is_endless() {
         (Verdict::Valid, None)
+    } else if let Some(why) = world.doubt() {
+        (Verdict::Unknown, Some(why.to_owned()))
     } else if attempts + counts.reads < OPERATIONS_MIN {
         let why = format!(
             "the run has {} operations, and a verdict needs at least {OPERATIONS_MIN}",

@@ -129,7 +129,7 @@ impl Bug {
                 O::FixedCheckpointInterval => &["cost"],
                 O::ReplayDropsEntry => &["chain"],
                 O::NameUsedTwice => &["names"],
-                O::CutAtNewest => &["open"],
+                O::CutAtNewest | O::TailNotRewritten => &["open"],
                 O::SegmentNotSynced | O::SegmentNotReadBack | O::OlderSegmentWins | O::OldTailKept => {
                     &["checkpoint"]
                 }
@@ -151,6 +151,7 @@ impl Bug {
             },
             Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
             Bug::Cache(cache::Bug::HalfTransaction) => &["outcome"],
+            Bug::Cache(cache::Bug::ImportForgetsExpiry) => &["state"],
             // A node may also detect that a change cannot be applied to its keys.
             Bug::Cache(_) => &["cache", "panic", HISTORY],
             Bug::Files(
@@ -167,6 +168,7 @@ impl Bug {
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
             Bug::Files(files::Bug::SleepCountsAsSilence | files::Bug::ProofEndsNewerLocks) => &["silence"],
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
+            Bug::Files(files::Bug::OwnerWithoutNode) => &["model"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
@@ -195,6 +197,12 @@ impl Bug {
                 S::NewRowPassedOver => &["missed", "gaps"],
                 S::MissedKeyNotCertified => &["missed"],
                 S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
+                S::FailedStatementStays
+                | S::VictimStaysOpen
+                | S::ResetKeepsTransaction
+                | S::SnapshotMovesPastScan
+                | S::SavepointKeepsRewrite
+                | S::ExpiredStatementStays => &["model"],
                 S::ReplayBlind => &["total"],
                 S::RefusedKeepsResult => &["outcome"],
                 S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
@@ -249,9 +257,13 @@ impl Bug {
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
+            Bug::Files(files::Bug::OwnerWithoutNode) => "files-model",
             Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",
             Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
-            Bug::Store(store::Bug::DenseBlocksOverlap) | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
+            Bug::Cache(cache::Bug::ImportForgetsExpiry) => "cache-model",
+            Bug::Order(order::Bug::TailNotRewritten)
+            | Bug::Store(store::Bug::DenseBlocksOverlap)
+            | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(
                 store::Bug::NewRowPassedOver
@@ -268,6 +280,14 @@ impl Bug {
             ) => "memory",
             Bug::Store(store::Bug::PurgedUnderOthers | store::Bug::RemovalNotExported) => "purges",
             Bug::Store(store::Bug::EditNotCertified | store::Bug::RenameHalfDone) => "objects",
+            Bug::Store(
+                store::Bug::FailedStatementStays
+                | store::Bug::VictimStaysOpen
+                | store::Bug::ResetKeepsTransaction
+                | store::Bug::SnapshotMovesPastScan
+                | store::Bug::SavepointKeepsRewrite
+                | store::Bug::ExpiredStatementStays,
+            ) => "sql-model",
             _ => asked,
         }
     }

@@ -21,6 +21,7 @@ pub(crate) use mark::Mark;
 use crate::batch::{Batch, Effect, Message, encode_change};
 use crate::change::Change;
 use crate::keyspace::{Keyspace, Undo};
+use crate::server::KeysPosition;
 use crate::value::{Blob, Hashing};
 use crate::zoo::{self, Bug};
 use loss::Undecided;
@@ -215,6 +216,21 @@ impl Cache {
         }
     }
 
+    pub(crate) fn position(&self) -> KeysPosition {
+        let lead = self.lead.as_ref().filter(|lead| !lead.resigned);
+        KeysPosition {
+            applied: self.counted.last_key_value().map_or((Term::ZERO, 0), |(term, number)| (*term, *number)),
+            next: lead.map(|lead| (lead.term, lead.number + 1)),
+            gathered_bytes: self.gathered_bytes(),
+        }
+    }
+
+    /// Begins a wave in a cache that has no log. Earlier changes stay, and can't be undone.
+    pub(crate) fn begin_unlogged_wave(&mut self) {
+        self.lead = Some(Lead::default());
+        self.wave += 1;
+    }
+
     /// True if all changes are committed.
     pub fn is_settled(&self) -> bool {
         self.lead.as_ref().is_none_or(|lead| lead.open.is_empty() && lead.effects.0.is_empty())
@@ -379,6 +395,8 @@ impl Cache {
         old.undo();
         self.undecided = old.undecided;
         (self.wave, self.settled, self.generation) = (old.wave, old.settled, old.generation + 1);
+        // The server must not take the new settings for those from which it has loaded its functions.
+        self.keyspace.settings_version = old.keyspace.settings_version + 1;
         self.news = old.news;
         self.decide();
     }

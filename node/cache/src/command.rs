@@ -13,6 +13,7 @@ use crate::keyspace::Entry;
 use crate::server::{Role, Server};
 use crate::sorted::Sorted;
 use crate::stream::Stream;
+use crate::users::Context;
 use crate::value::{Blob, Fields, Members, Value};
 use crate::zoo::{self, Bug};
 use plait_base::Draws;
@@ -186,6 +187,9 @@ impl Cx<'_> {
     /// Removes an expired key.
     pub(crate) fn expire(&mut self, db: usize, key: &[u8]) {
         self.server.stats.expired += 1;
+        if self.client.context == Context::Toplevel || self.role == Role::Replica {
+            self.server.record_removal(self.cache, self.now, db, key);
+        }
         let by = std::mem::take(&mut self.cache.keyspace.changed.by);
         // The removal runs with the primary's role, even if the client that found the key is read-only.
         let (role, wrote) = (std::mem::replace(&mut self.role, Role::Primary), self.wrote);

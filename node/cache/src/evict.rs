@@ -170,6 +170,7 @@ impl Server {
             }
             let Some((db, key)) = self.choose(cache, now) else { return false };
             self.stats.evicted += 1;
+            self.record_removal(cache, now, db, &key);
             self.with_nobody(cache, now, |cx| {
                 cx.change_in(db, &key, Change::Delete);
                 cx.notify_in(db, 'e', "evicted", &key);

@@ -395,6 +395,7 @@ impl Keyspace {
                 let mut r = Reader::new(&whole);
                 let (expires, value) = (r.varint()?, Value::decode(&mut r)?);
                 r.end()?;
+                let expires = if zoo::on(Bug::ImportForgetsExpiry) { 0 } else { expires };
                 let size = cost::key(name, expires) + value.size();
                 let entry =
                     Entry { value, expires, wave: 0, size, used: 0, uses: crate::keyspace::USES_AT_FIRST };

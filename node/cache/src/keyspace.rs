@@ -344,7 +344,7 @@ impl Keyspace {
     }
 
     /// Describes the first difference in keys, values, times of expiry or settings. `None`: there is none.
-    pub(crate) fn difference(&self, other: &Keyspace) -> Option<String> {
+    pub fn difference(&self, other: &Keyspace) -> Option<String> {
         for number in 0..DATABASES {
             let (mine, theirs) = (self.db(number), other.db(number));
             for (key, entry) in mine.keys.iter() {
@@ -523,7 +523,7 @@ impl Keyspace {
                 for (place, key) in [&from, &to] {
                     self.exports.before_change(*place, key, &self.dbs[usize::from(*place)]);
                 }
-                self.carry(&to, &from, 0);
+                self.carry(&to, &from, wave);
                 if let Some(old) = old {
                     self.dbs[usize::from(to.0)].put(&to.1, *old);
                 }

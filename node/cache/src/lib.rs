@@ -52,5 +52,6 @@ pub use change::Change;
 pub use client::Door;
 pub use facts::{Facts, Peer};
 pub use keyspace::{DATABASES, Keyspace};
+pub use server::{BatchId, CommandRun, CommandScope, JournalEntry, KeysPosition, Standalone};
 pub use server::{End, RESUME, Role, Sent, Server, Stats, Then};
 pub use value::Value;

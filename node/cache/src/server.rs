@@ -4,20 +4,24 @@
 
 mod access;
 mod clock;
+mod journal;
 mod memory;
 mod moving;
 mod pause;
 pub(crate) mod push;
 mod replies;
+mod standalone;
 mod transaction;
 mod wait;
 
 pub(crate) mod functions;
 pub(crate) mod scripts;
 
+pub use journal::{BatchId, CommandRun, JournalEntry, KeysPosition};
 pub use moving::RESUME;
 pub(crate) use moving::Resuming;
 pub use replies::{End, Sent, Then};
+pub use standalone::{CommandScope, Standalone};
 pub(crate) use transaction::Rollback;
 
 use crate::args::{Args, Pipeline, is};
@@ -137,6 +141,8 @@ pub struct Server {
     /// No command runs and no answer leaves before this time.
     asleep: Option<Mono>,
     sent: Vec<Sent>,
+    /// `None` outside the simulator.
+    journal: Option<Vec<JournalEntry>>,
 }
 
 impl Server {
@@ -181,12 +187,14 @@ impl Server {
             clock: Clock::default(),
             asleep: None,
             sent: Vec::new(),
+            journal: None,
         }
     }
 
     /// A client has connected. `address` and `local` are the two ends of its connection.
     pub fn open(&mut self, now: Mono, id: u64, door: Door, address: String, local: String) {
         self.stats.connections += 1;
+        self.record(|| JournalEntry::Opened { client: id });
         let mut client = Client::new(id, door, address, local, now);
         client.user = self.users.newcomer().cloned();
         client.moves = door == Door::Primary;
@@ -453,6 +461,7 @@ impl Server {
             }
             self.fail(&fail, &mut out, start);
         }
+        self.record_run(cache, client, now, args, &out.bytes[start..]);
         client.end_command(args, out, start);
         if cache.gathered_bytes() > gathered && !self.is_paused() {
             cache.keyspace.changed.by = 0;

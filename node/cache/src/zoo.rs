@@ -35,4 +35,6 @@ plait_base::planted_bugs! {
     ChangedKeysMissed,
     /// A transaction goes on after one of its commands was refused for want of memory or disk space.
     HalfTransaction,
+    /// A node that loads a checkpoint or a snapshot drops the expiry times.
+    ImportForgetsExpiry,
 }

@@ -116,4 +116,6 @@ plait_base::planted_bugs! {
     OneCheckpointCounted,
     /// A node does not tell the others how much space its disk has.
     SpaceNotTold,
+    /// A start trusts the end of the log, which may be only in the page cache.
+    TailNotRewritten,
 }

@@ -20,7 +20,7 @@ pub(crate) fn whole(key: &LockKey, held: &Held) -> Lock {
 }
 
 fn same_owner(a: &Lock, b: &Lock) -> bool {
-    (a.slot, a.owner) == (b.slot, b.owner)
+    a.owner == b.owner && (a.slot == b.slot || zoo::on(Bug::OwnerWithoutNode))
 }
 
 /// Returns whether `other` blocks `wanted`.
@@ -81,8 +81,8 @@ impl Tree {
 
     pub(crate) fn unlock(&mut self, ino: Ino, lock: &Lock) -> Done {
         // The locks of an ended session (`life`) are gone. Any lock that this owner holds now belongs to a later
-        // session.
-        if self.lives(lock.slot, lock.life).is_ok() {
+        // session. A range that ends before its start has no bytes, and must not split a lock.
+        if self.lives(lock.slot, lock.life).is_ok() && lock.from <= lock.to {
             self.replace_locks(ino, lock, false);
         }
         Ok(Answer::Done)

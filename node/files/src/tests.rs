@@ -1,11 +1,11 @@
 //! Tests of the whole tree. Tests of a single module are beside that module.
+//! The comparison with a simple model is in `chaos/world/src/model/files`.
 
 mod changes;
 mod driver;
 mod exports;
 mod kernel;
 mod merges;
-mod oracle;
 mod scripts;
 mod terms;
 #[cfg(feature = "zoo")]

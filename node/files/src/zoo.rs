@@ -45,4 +45,6 @@ plait_base::planted_bugs! {
     SingleSkipsDisk,
     /// The proof of a process's death also ends the locks of its node's next process.
     ProofEndsNewerLocks,
+    /// The owners of two locks are compared without their nodes.
+    OwnerWithoutNode,
 }

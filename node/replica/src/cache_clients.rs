@@ -16,7 +16,7 @@ use crate::transfer::Message;
 use plait_base::Outlined;
 use plait_base::room::Checkpointed;
 use plait_base::{Budget, Index, Mono, Now, ProposalId, Room, Slot, Term};
-use plait_cache::{Cache, Door, End, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
+use plait_cache::{Cache, Door, End, JournalEntry, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -72,6 +72,8 @@ pub(crate) struct CacheClients {
     frozen: Duration,
     /// The server's part of the status, after the last step.
     status: CacheStatus,
+    /// See [`Replica::take_cache_journal`].
+    journal: Option<Vec<(Option<Ticket>, JournalEntry)>>,
 }
 
 /// A client that sends its commands as requests, each identified by a ticket.
@@ -125,6 +127,20 @@ impl CacheClients {
             committed: Index::ZERO,
             flushed: None,
             frozen: Duration::ZERO,
+            journal: None,
+        }
+    }
+
+    /// Takes over the server's journal, if the simulator has asked for one.
+    fn collect_journal(&mut self) {
+        let (Some(journal), Some(server)) = (&mut self.journal, &mut self.server) else { return };
+        for entry in server.take_journal() {
+            let asked = match &entry {
+                JournalEntry::Opened { client } => self.asked.get(client),
+                JournalEntry::Ran(run) => self.asked.get(&run.client),
+                JournalEntry::Removed { .. } => None,
+            };
+            journal.push((asked.and_then(|asked| asked.ticket), entry));
         }
     }
 
@@ -145,6 +161,14 @@ impl Replica {
     /// The step that is due, if any. Run it, and pass it to [`end_cache_step`](Self::end_cache_step).
     pub fn take_cache_step(&mut self) -> Option<Outlined<Box<CacheStep>>> {
         self.cache_clients.step.take_if(|_| self.cache_clients.lends)
+    }
+
+    /// Returns the server's journal since the last call, with the tickets of the requests that still waited.
+    /// A node keeps none before the first call.
+    pub fn take_cache_journal(&mut self) -> Vec<(Option<Ticket>, JournalEntry)> {
+        let entries = self.cache_clients.journal.replace(Vec::new());
+        self.cache_clients.collect_journal();
+        entries.unwrap_or_default()
     }
 
     /// True while a step has the cache.
@@ -473,6 +497,7 @@ impl Replica {
         let (arrived, logged) = (server.take_arrived(), server.take_log());
         let wants_failover = std::mem::take(&mut server.wants_failover);
         clients.server = Some(server);
+        clients.collect_journal();
         if !arrived.is_empty() {
             let deadline = now.mono + self.config.limits.lease_timeout;
             let round = self.consensus.ask_read_index(Room::Cache).unwrap_or(u64::MAX);

@@ -14,6 +14,7 @@ use crate::api::{Output, Refusal, Reply, Ticket};
 use crate::apply_queue::{Outcome, Queue};
 use crate::event::Event;
 use crate::node::Replica;
+use crate::reference::Observation;
 use crate::replies::Held;
 use contents::Contents;
 use locks::{LockWaits, Locking};
@@ -321,7 +322,15 @@ impl Replica {
         let life = life.map(|life| (self.config.slot, life));
         let op = Op { time: Time(now.wall.0 * 1000), life, change };
         match self.consensus.propose(now, Room::Files, op.encode_with(Some(terms))) {
-            Ok(id) => drop(self.files.changing.insert(id, whose)),
+            Ok(id) => {
+                if let Changing::Client(ticket)
+                | Changing::Kernel(ticket)
+                | Changing::Lock(Locking { ticket, .. }) = whose
+                {
+                    self.observe(|| Observation::Proposed { id, ticket });
+                }
+                self.files.changing.insert(id, whose);
+            }
             Err(refusal) => self.refuse_change(whose, refusal.into()),
         }
     }

@@ -31,6 +31,7 @@ mod node;
 mod pressure;
 mod probe;
 mod purge;
+pub mod reference;
 mod replies;
 mod rooms;
 mod row_queues;

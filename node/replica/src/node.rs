@@ -11,6 +11,7 @@ use crate::files::contents::Contents;
 use crate::head::Head;
 use crate::locks::Heard;
 use crate::mail::Frame;
+use crate::reference::Observation;
 use crate::replies::Replies;
 use crate::rooms::{Importer, Rooms};
 use crate::sessions::Sessions;
@@ -67,6 +68,8 @@ pub struct Replica {
     pub(crate) agreement: crate::versions::Agreement,
     pub(crate) state: State,
     pub(crate) out: Vec<Output>,
+    /// `None` unless a simulator observes this node.
+    pub(crate) observations: Option<Vec<Observation>>,
     effects: Vec<Effect>,
     /// True if there may be old versions of rows that nobody can read any more.
     collecting: bool,
@@ -186,6 +189,7 @@ impl Replica {
             agreement: Default::default(),
             state: State::Initialized,
             out: events.into_iter().map(Output::Event).collect(),
+            observations: None,
             effects: Vec::new(),
             collecting: false,
             working: false,
@@ -368,6 +372,7 @@ impl Replica {
                     self.cache_clients.share.contest(now.mono);
                 }
                 self.checkpoints.growth.add(&group);
+                self.observe(|| Observation::Committed { index, term, group: group.clone() });
                 self.rooms.push(index, term, group);
                 self.collecting = true;
             }

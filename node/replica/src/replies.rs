@@ -127,6 +127,8 @@ impl Replica {
     pub(crate) fn give_up(&mut self, mut held: Held, cut_off: bool) {
         if let Some(session) = held.session {
             self.sessions.drop_rest(session);
+            // The statement has run, and may have changed or ended its transaction. The error would deny that.
+            held.hangup |= !plait_store::zoo::on(plait_store::zoo::Bug::ExpiredStatementStays);
         }
         let refusal = if let Some(id) = held.commit {
             // The commit is applied here, but another node may still serve the older state. So the reply cannot report

@@ -560,7 +560,9 @@ impl Session {
                 if std::mem::take(&mut client.keeps_database) {
                     client.database = self.vars.database.take();
                 }
-                self.txn = None;
+                if !zoo::on(Bug::ResetKeepsTransaction) {
+                    self.txn = None;
+                }
                 self.vars = self.vars.blank();
                 match self.vars.attach((*client).clone(), store, ctx) {
                     Ok(()) => Flow::Continue,

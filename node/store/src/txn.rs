@@ -236,7 +236,7 @@ impl Txn {
         may_read: &Result<(), String>,
         may_go_on: &Result<(), String>,
     ) -> Result<(), Error> {
-        let fresh = self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted || self.galera;
+        let fresh = self.snapshot.is_none() || self.sees_newest() || self.galera;
         let may = if fresh { may_read } else { may_go_on };
         may.as_ref().map_err(|why| Error::NotPrimary { why: why.clone() })?;
         self.current = store.applied();
@@ -398,6 +398,7 @@ impl Txn {
         let now = now.and_then(|table| table.head_at(store.applied()));
         let used = self.tables.get(&info.id).map_or(info.schema_version, |part| part.info.schema_version);
         if now.is_none_or(|head| head.info.schema_version != info.schema_version)
+            || self.has_written_predecessor(info)
             || used != info.schema_version
         {
             self.rest_on(store.catalogue_changed());
@@ -406,6 +407,13 @@ impl Txn {
         let info = Arc::clone(info);
         self.rest_on(info.created);
         Ok(info)
+    }
+
+    /// Returns whether the transaction has written another table that had this name, and whose writes it would not see here.
+    /// TRUNCATE and an ALTER that copies the rows make a new table too.
+    fn has_written_predecessor(&self, info: &TableInfo) -> bool {
+        let is_namesake = |part: &Part| part.info.id != info.id && part.info.name() == info.name();
+        self.sees_newest() && self.tables.values().any(|part| is_namesake(part) && !part.writes.is_empty())
     }
 
     /// Notes that the statement's result depends on the newest catalogue.

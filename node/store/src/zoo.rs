@@ -79,4 +79,16 @@ plait_base::planted_bugs! {
     PiecesCommitAlone,
     /// A statement that is refused at its commit reports its result before the error.
     RefusedKeepsResult,
+    /// A statement that fails inside a transaction keeps the rows that it has written so far.
+    FailedStatementStays,
+    /// A deadlock undoes only the victim's statement, and not its transaction.
+    VictimStaysOpen,
+    /// A reset of the connection leaves its transaction open.
+    ResetKeepsTransaction,
+    /// A snapshot moves forward although a range that the transaction has scanned has changed.
+    SnapshotMovesPastScan,
+    /// A rollback to a savepoint skips the rows that the transaction had written before it too.
+    SavepointKeepsRewrite,
+    /// A transaction stays open with the writes of a statement whose answer was replaced by an error.
+    ExpiredStatementStays,
 }

@@ -4,6 +4,7 @@
 //! kernel's copy, and the copies of a node without a lease have expired.
 //! The simulated kernel is the worst one allowed: it keeps each answer as long as it may, even after its node has
 //! died. The workload changes a cached directory only by renaming it, so an older `ctime` means an old name.
+//! The clients of `files-model` make arbitrary changes, so their answers are not checked here.
 //!
 //! The size of an open file is not cached for a fixed time. So it is checked only while there is no fault and its node has
 //! a lease: no client then sees a size that the kernel is still being told of.

@@ -41,9 +41,9 @@ use plait_replica::Status;
 use std::fmt;
 
 /// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
-pub const NAMES: &str = "ack backup busy cache chain checkpoint commit cost count defect files gaps horizon ids kernel leader \
-    lease ledger linear list live log loss memory missed names objects open orders outcome packs panic probe \
-    queue recovery refused renewal reseed seats silence skew space stall total whole window";
+pub const NAMES: &str = "ack backup busy cache cause chain checkpoint commit cost count defect files gaps horizon ids kernel leader \
+    lease ledger linear list live log loss memory missed model names objects open orders outcome packs panic probe \
+    queue recovery refused renewal reseed seats silence skew space stall state total whole window";
 
 /// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]

@@ -114,6 +114,10 @@ impl Plan {
 
         for (at, fault) in self.faults.iter().enumerate() {
             fault.check(self.single).map_err(|why| BadPlan::in_entry("faults", at, &why))?;
+            if matches!(fault.kind, FaultKind::LowMemory { .. }) && self.limits.budget_bytes.is_none() {
+                let why = "`low_memory` needs a budget; add `budget_bytes` to `limits`";
+                return Err(BadPlan::in_entry("faults", at, why));
+            }
         }
         for (at, load) in self.loads.iter().enumerate() {
             load.check().map_err(|why| BadPlan::in_entry("loads", at, &why))?;

@@ -12,11 +12,11 @@ use self::kind::one;
 use super::floods::{FLOODS, LARGE_CACHE};
 use super::small_disks::SMALL_DISKS;
 use super::*;
-use crate::workload;
+use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 26] = [
+pub const PROFILES: [&str; 29] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -43,6 +43,9 @@ pub const PROFILES: [&str; 26] = [
     LARGE_CACHE,
     "laggards",
     SMALL_DISKS,
+    "sql-model",
+    "cache-model",
+    "files-model",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -126,6 +129,9 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
             purge_interval_ms: None,
             memory_bytes_max: None,
             writeset_piece_bytes: None,
+            writeset_bytes_max: None,
+            proposals_max: None,
+            budget_bytes: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -159,6 +165,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
         "laggards" => super::laggards::crashing(plan),
         SMALL_DISKS => super::small_disks::with_small_disks(plan),
         "names" => namesakes(plan),
+        _ if model::NAMES.contains(&profile) => super::models::with_one_model(plan),
         _ => plan,
     })
 }
@@ -186,6 +193,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         | SMALL_DISKS | RECOVERIES => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
+        _ if model::NAMES.contains(&profile) => faults(seed, &kinds),
         _ => return None,
     })
 }

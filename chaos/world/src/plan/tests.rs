@@ -20,8 +20,10 @@ fn every_name_stands_at_its_place() {
             seen[fault.kind.at()] |= fault.kind.is_of_recoveries() == (profile == RECOVERIES);
         }
     }
-    let small_disk = &draw(1, "small-disks").expect("the profile exists").faults[0].kind;
-    seen[small_disk.at()] = small_disk.name() == FaultKind::OF_SMALL_DISKS;
+    for fault in ["small-disks", "sql-model"].into_iter().flat_map(|profile| draw(1, profile).unwrap().faults)
+    {
+        seen[fault.kind.at()] |= FaultKind::SHORTAGES.contains(&fault.kind.name());
+    }
     assert_eq!(seen, [true; FaultKind::NAMES.len()], "500 seeds have every kind of fault");
 }
 

@@ -42,6 +42,7 @@ pub mod triggers;
 pub mod turns;
 
 use crate::invariant::Judge;
+use crate::model::Model;
 use crate::plan::LoadPlan;
 use plait_base::{Draws, Outcome, Slot};
 use plait_sql::{Change, Column, ColumnType, Error, Isolation, Step, StepResult, TableDef, Value};
@@ -87,7 +88,7 @@ pub fn names() -> Vec<&'static str> {
         "hoard",
         files::ATTRIBUTES,
     ];
-    [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES].concat()
+    [&OF_THE_STORE[..], &others, &plait_load::NAMES, &plait_load::CACHE_NAMES, crate::model::NAMES].concat()
 }
 
 /// The way in which a transaction is sent.
@@ -105,6 +106,8 @@ pub enum Form {
     Session(Isolation),
     /// A sequence of requests to a room other than the SQL store, such as the cache or the files.
     Request,
+    /// Any requests on a connection of their own. A [`Model`] draws and checks them.
+    Connection,
 }
 
 /// A transaction, with its client and its node.
@@ -246,6 +249,10 @@ pub trait Load {
     fn last_reply(&mut self, _slot: Slot, _n: usize, _reply: &plait_replica::Reply, _judge: &mut Judge) {}
     /// Called after the last read: judges the history as a whole.
     fn judged(&mut self, _judge: &mut Judge) {}
+    /// The model of a generated workload.
+    fn model(&mut self) -> Option<&mut dyn Model> {
+        None
+    }
     fn history(&self) -> Option<recorded::Recorded> {
         None
     }

@@ -9,6 +9,7 @@
 //! between client and node is not included, because it would only make the checks weaker.
 
 mod clerk;
+mod connection;
 mod waits;
 
 pub(super) use clerk::Clerk;
@@ -17,6 +18,7 @@ use super::story::Level;
 use super::{Happening, MS, World};
 use crate::invariant::{busy, queue};
 use crate::marks::Mark;
+use crate::model::RequestId;
 use crate::plan::{OpPlan, Plan};
 use crate::workload::{At, End, Form, Next, Run, Writes};
 use plait_base::{Draws, Outcome, Slot};
@@ -53,6 +55,14 @@ struct Running {
     seqno: Option<u64>,
     /// The newest request as text. It is kept only for a diagram.
     request: String,
+    /// Number of requests so far, in the form [`Form::Connection`].
+    requests: u32,
+}
+
+impl Running {
+    fn request_id(&self) -> RequestId {
+        RequestId { connection: self.at.op, number: self.requests, slot: self.at.slot }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -233,6 +243,7 @@ impl World {
             arrived: false,
             seqno: None,
             request: String::new(),
+            requests: 0,
         };
         self.clients[c].running = Some(running);
         let request = match form {
@@ -249,6 +260,7 @@ impl World {
                 Next::Text(text) => store::Request::Sql { text, multi: true },
                 _ => unreachable!("a text is a text"),
             },
+            Form::Connection => return self.send_next(c),
             Form::Request => {
                 let Next::Request(request) = self.next_of(c, 0, &[]) else {
                     unreachable!("it is one request");
@@ -338,6 +350,9 @@ impl World {
             running.begun_ns = now_ns;
             self.loads[client.load].begun(client.local, &self.judge);
         }
+        if let Some((model, id)) = self.model_of(c) {
+            model.arrived(id);
+        }
     }
 
     /// Checks that each confirmed file content is on a majority of the disks, unless a node has lost its disk.
@@ -355,6 +370,12 @@ impl World {
         let c = client_of(ticket);
         if c != CLERK && self.waits(c, ticket) {
             let running = self.clients[c].running.as_mut().expect("it waits");
+            if running.form == Form::Connection {
+                if let plait_replica::Reply::Store(reply) = &reply {
+                    self.check_ack(slot, reply);
+                }
+                return self.connection_replied(c, &reply);
+            }
             if running.form == Form::Request {
                 running.waiting = None;
                 let client = &mut self.clients[c];
@@ -397,8 +418,8 @@ impl World {
         }
     }
 
-    fn replied_sql(&mut self, slot: Slot, ticket: Ticket, reply: Result<Reply, Error>) {
-        if let Ok(Reply { seqno: Some(seqno), .. }) = &reply
+    fn check_ack(&mut self, slot: Slot, reply: &Result<Reply, Error>) {
+        if let Ok(Reply { seqno: Some(seqno), .. }) = reply
             && let Some(look) = self.look_at(slot)
         {
             let applied = self.ordered[slot.at()];
@@ -408,6 +429,10 @@ impl World {
                 self.judge.broken("ack", why);
             }
         }
+    }
+
+    fn replied_sql(&mut self, slot: Slot, ticket: Ticket, reply: Result<Reply, Error>) {
+        self.check_ack(slot, &reply);
         let c = client_of(ticket);
         if c == CLERK {
             return self.clerk_replied(slot, ticket, reply, None);

@@ -6,6 +6,9 @@
 //! *power loss*, each unsynced operation is independently lost, kept, or torn at sectors of 512 bytes. A
 //! later operation may survive even if an earlier one is lost. If a file's creation is lost, writes to the
 //! file are lost too.
+//! Bytes that a killed process has written stay volatile until their file is synced. After a failed sync they stay so
+//! until they are written again, because Linux then marks their pages as clean (Rebello et al., "Can Applications
+//! Recover from fsync Failures?", 2020).
 //! Invariant: an operation whose `Persist` was reported is in the durable image, in order.
 //! Not simulated, except as a planted bug: disks that report a sync without doing it. No protocol survives a
 //! majority of such disks.
@@ -39,9 +42,19 @@ impl Image {
     }
 }
 
+/// A file with bytes that are only in the page cache.
+#[derive(Debug, Clone)]
+struct Volatile {
+    on_device: Image,
+    /// True if the next sync of the file does not write these bytes.
+    has_failed: bool,
+}
+
 #[derive(Debug, Default, Clone)]
 pub struct SimDisk {
+    /// The files as a read finds them.
     files: BTreeMap<File, Image>,
+    volatile: BTreeMap<File, Volatile>,
     aside: u64,
     /// `syncing` holds the batches in the running sync. `queued` holds the batches that wait for the next sync.
     syncing: Vec<Persist>,
@@ -91,16 +104,52 @@ impl SimDisk {
         }
         for persist in std::mem::take(&mut self.syncing) {
             for op in persist.ops {
+                self.write_through(&op);
                 self.apply(op);
             }
         }
         Some((token, self.start()))
     }
 
-    /// Fails the running sync: each of its operations either reaches the disk or is lost. Returns the token of
+    /// Brings a synced write to the device, with the dirty pages of its file.
+    fn write_through(&mut self, op: &Op) {
+        let Op::Write { file, at, bytes } = op else { return };
+        match self.volatile.get_mut(file) {
+            Some(volatile) if volatile.has_failed => volatile.on_device.write(*at, bytes),
+            _ => drop(self.volatile.remove(file)),
+        }
+    }
+
+    /// Notes that the writes of the running sync will reach only the page cache.
+    fn leave_volatile(&mut self, has_failed: bool) {
+        for op in self.syncing.iter().flat_map(|persist| &persist.ops) {
+            if let Op::Write { file, .. } = op
+                && let Some(image) = self.files.get(file)
+            {
+                let clean = || Volatile { on_device: image.clone(), has_failed };
+                self.volatile.entry(*file).or_insert_with(clean).has_failed |= has_failed;
+            }
+        }
+    }
+
+    /// Loses each volatile sector with a chance of one half.
+    fn lose_volatile(&mut self, draws: &mut Draws) {
+        for (file, Volatile { mut on_device, .. }) in std::mem::take(&mut self.volatile) {
+            let cached = &mut self.files.get_mut(&file).expect("a removed file has no volatile bytes").bytes;
+            on_device.bytes.resize(cached.len(), 0);
+            for (sector, old) in cached.chunks_mut(SECTOR_BYTES).zip(on_device.bytes.chunks(SECTOR_BYTES)) {
+                if sector != old && draws.chance(500) {
+                    sector.copy_from_slice(old);
+                }
+            }
+        }
+    }
+
+    /// Fails the running sync: each of its operations either reaches the page cache or is lost. Returns the token of
     /// the first failed batch.
     pub fn sync_failed(&mut self, draws: &mut Draws) -> Option<u64> {
         let token = self.syncing.first()?.token;
+        self.leave_volatile(true);
         let batch = std::mem::take(&mut self.syncing);
         self.survive(batch, draws, false);
         Some(token)
@@ -110,6 +159,7 @@ impl SimDisk {
     /// first failed batch.
     pub fn refused(&mut self, draws: &mut Draws) -> Option<u64> {
         let token = self.syncing.first()?.token;
+        self.leave_volatile(false);
         let ops: Vec<Op> = std::mem::take(&mut self.syncing).into_iter().flat_map(|p| p.ops).collect();
         let kept = draws.below(ops.len() as u64) as usize;
         ops.into_iter().take(kept).for_each(|op| self.apply(op));
@@ -117,6 +167,9 @@ impl SimDisk {
     }
 
     fn apply(&mut self, op: Op) {
+        if let Op::Create { file, .. } | Op::Remove { file } | Op::Aside { file } = &op {
+            self.volatile.remove(file);
+        }
         match op {
             Op::Create { file, bytes } => {
                 self.written.retain(|(f, ..)| *f != file);
@@ -151,6 +204,7 @@ impl SimDisk {
 
     /// The machine loses power.
     pub fn power_loss(&mut self, draws: &mut Draws, tear: bool) -> Loss {
+        self.lose_volatile(draws);
         let mut unsynced = std::mem::take(&mut self.claimed);
         unsynced.append(&mut self.syncing);
         unsynced.append(&mut self.queued);
@@ -217,6 +271,7 @@ impl SimDisk {
         }
         let queued: usize = self.queued.iter().map(|persist| persist.ops.len()).sum();
         self.queued.clear();
+        self.leave_volatile(false);
         let ops: Vec<Op> = std::mem::take(&mut self.syncing).into_iter().flat_map(|p| p.ops).collect();
         let kept = draws.below(ops.len() as u64 + 1) as usize;
         let unsynced = ops.len() + queued;

@@ -125,6 +125,11 @@ impl World {
             }
             FaultKind::SlowTransfer { node, .. } => self.host(slot(node)).slow_transfer = Some(fault),
             FaultKind::SmallDisk { node, bytes } => self.host(slot(node)).small_disk = Some((fault, bytes)),
+            FaultKind::LowMemory { node, used_bytes } => {
+                self.host(slot(node)).low_memory = Some((fault, used_bytes));
+                self.measure_memory(slot(node));
+                self.blame(fault);
+            }
             FaultKind::Flip { per_mille } => self.everywhere(fault, Rule::Flip { per_mille }),
             FaultKind::Misdirect { node } => self.rot(fault, slot(node), true),
             FaultKind::Full { node } => self.host(slot(node)).disk_full = Some(fault),
@@ -208,6 +213,10 @@ impl World {
             FaultKind::SlowCpu { node, .. } => clear(&mut self.host(slot(node)).slow_cpu, fault),
             FaultKind::SlowDisk { node, .. } => clear(&mut self.host(slot(node)).slow_disk, fault),
             FaultKind::SmallDisk { node, .. } => clear(&mut self.host(slot(node)).small_disk, fault),
+            FaultKind::LowMemory { node, .. } => {
+                clear(&mut self.host(slot(node)).low_memory, fault);
+                self.measure_memory(slot(node));
+            }
             FaultKind::SyncError { node } => {
                 let host = self.host(slot(node));
                 host.sync_error = host.sync_error.filter(|f| *f != fault);

@@ -16,6 +16,7 @@ mod faults;
 pub mod hand;
 mod host;
 pub mod kv;
+mod memory;
 pub mod net;
 mod operator;
 mod output;
@@ -24,6 +25,7 @@ mod peers;
 pub mod points;
 mod process;
 pub mod queue;
+mod reference;
 mod space;
 pub mod story;
 pub mod trace;
@@ -94,6 +96,7 @@ pub struct Counts {
     pub torn_tails: u64,
     pub duplicates_answered: u64,
     pub chains_compared: u64,
+    pub states_compared: u64,
     pub acks_checked: u64,
     pub leases_seen: u64,
     pub healed_after_ms: u64,
@@ -129,6 +132,10 @@ pub struct World {
     connections: [Option<(u32, u32)>; 3],
     connecting: [bool; 3],
     pub(crate) judge: Judge,
+    /// `None` before the first node starts, and in a run without an end, where it would grow for ever.
+    observer: Option<reference::LogObserver>,
+    /// The last time at which a node was seen down, or without all data.
+    recovered_ns: u64,
     loads: Vec<Box<dyn Load>>,
     clients: Vec<Client>,
     clerk: Clerk,
@@ -185,7 +192,8 @@ impl World {
         for (i, half) in cluster.chunks_mut(8).enumerate() {
             half.copy_from_slice(&draw::draw(seed, draw::stream("cluster"), 0, i as u64).to_le_bytes());
         }
-        let loads: Vec<Box<dyn Load>> = plan.loads.iter().map(workload::load).collect();
+        let make = |load| crate::model::load(&plan, load).unwrap_or_else(|| workload::load(load));
+        let loads: Vec<Box<dyn Load>> = plan.loads.iter().map(make).collect();
         let clients = clients::all(&plan);
         let calm = calm_spans(&plan);
         World {
@@ -212,6 +220,8 @@ impl World {
                 }),
                 ..Judge::new(plan.single)
             },
+            observer: None,
+            recovered_ns: 0,
             loads,
             clients,
             clerk: Clerk::new(),
@@ -289,6 +299,8 @@ impl World {
     pub fn conclude(&mut self) {
         if self.finished {
             self.check_packs();
+            Slot::ALL.into_iter().for_each(|slot| self.compare_soon(slot));
+            self.compare_states();
         }
         let (done, not_done) = self.judge.ledger.unknown_fates();
         if done {
@@ -414,6 +426,10 @@ impl World {
                 self.judge.broken("panic", format!("{slot} writes to {file}, which is not on its disk"));
             }
         }
+        if self.plan.slots().iter().any(|slot| !self.hosts[slot.at()].caught_up) {
+            self.recovered_ns = self.now_ns;
+        }
+        self.compare_states();
         self.forget_old_entries();
         self.tend_bootstrap();
         self.scrub_packs();

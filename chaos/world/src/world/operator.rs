@@ -105,7 +105,11 @@ impl World {
     /// True if a node outside `lost` has all committed entries on its disk, and a restart of the others would find what
     /// they know now. The contents of files travel beside the log, so this is never true in a run that writes files.
     fn loses_nothing(&self, lost: &[Slot]) -> bool {
-        let has_files = self.plan.loads.iter().any(|load| ["files", "backups"].contains(&load.kind.as_str()));
+        let has_files = self
+            .plan
+            .loads
+            .iter()
+            .any(|load| ["files", "files-model", "backups"].contains(&load.kind.as_str()));
         let looks: Vec<Look> = Slot::ALL.into_iter().filter_map(|slot| self.look_at(slot)).collect();
         let term = looks.iter().map(|look| look.status.term).max();
         let leads = |look: &&Look| look.status.leader == Some(look.slot) && Some(look.status.term) == term;

@@ -57,6 +57,7 @@ impl World {
             Output::Reply { ticket, reply } => {
                 if let Reply::Files(Ok(answer)) = &reply
                     && self.judge.kernels.is_shown(ticket)
+                    && !self.observer.as_ref().is_some_and(|it| it.requests.contains_key(&ticket))
                 {
                     self.show_to_kernel(slot, now, answer);
                 }
@@ -172,6 +173,12 @@ impl World {
         }
         if let Some(mark) = mark(&event) {
             self.marks.set(mark);
+        }
+        if matches!(
+            event,
+            Event::Consensus(Consensus::SnapshotInstalled { .. } | Consensus::LeaderChanged { .. })
+        ) {
+            self.compare_soon(slot);
         }
         match event {
             Event::Ordered { index, seqno, id, verdict, .. } => {

@@ -2,6 +2,7 @@
 
 use super::hand::Note;
 use super::kv::Done;
+use super::reference::LogObserver;
 use super::story::Level;
 use super::{Happening, MS, World};
 use crate::invariant::ack;
@@ -9,7 +10,7 @@ use crate::marks::Mark;
 use crate::zoo::WorldBug;
 use plait_base::disk::File;
 use plait_base::{BootEpoch, Incarnation, Mono, Slot, draw, kv};
-use plait_replica::{Boot, Config, Input, OpenError, Reads, Replica, Stop};
+use plait_replica::{Boot, Config, Input, Limits, OpenError, Reads, Replica, Stop};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Interval at which the world checks whether a node can be started from an older copy of its directory.
@@ -72,9 +73,12 @@ impl World {
             },
             cache: plait_replica::CacheMode::Checked,
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
-            limits: self.limits.clone(),
+            limits: Limits { budget: self.budget(slot), ..self.limits.clone() },
         };
         self.hand.iter().for_each(|hand| hand.settings.change(&mut config));
+        if self.observer.is_none() && !self.plan.is_endless() {
+            self.observer = Some(LogObserver::new(&config));
+        }
         self.open_contents(slot);
         self.judge.silences.runs(slot, self.now_ns, &self.limits);
         let host = &self.hosts[slot.at()];
@@ -91,6 +95,8 @@ impl World {
                 let host = self.host(slot);
                 let status = machine.status(now);
                 host.machine = Some(Box::new(machine));
+                self.observe(slot);
+                self.compare_soon(slot);
                 self.ordered[slot.at()] = status.seqno.0;
                 if self.tells(Level::Story) {
                     self.tell(
@@ -315,6 +321,7 @@ impl World {
             self.panicked(slot, "while it worked");
             return;
         }
+        self.observe(slot);
         let before = self.ordered[slot.at()];
         for output in out.drain(..) {
             // After a crash, the remaining outputs of this flush do not happen.
@@ -438,6 +445,7 @@ impl World {
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
         let mut out = Vec::new();
         machine.flush(now, &mut out);
+        self.observe(slot);
         for output in out {
             self.output(slot, now, output);
         }

@@ -15,7 +15,7 @@ pub const END_NS: u64 = 3600 * SECOND;
 pub const BYTES_MAX: usize = 1 << 20;
 const ACTIONS_MAX: usize = 2000;
 /// The simulator's workloads that send scripts to the cache.
-const SCRIPTED: [&str; 3] = ["cache", "cache-register", "cache-lock"];
+const SCRIPTED: [&str; 4] = ["cache", "cache-register", "cache-lock", "cache-model"];
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", tag = "do", deny_unknown_fields)]

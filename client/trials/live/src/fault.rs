@@ -183,6 +183,11 @@ impl Kind {
                     "a real disk can't shrink; start the cluster with `--set host.disk_bytes_max=SIZE`",
                 );
             }
+            FaultKind::LowMemory { .. } => {
+                return Err(
+                    "real memory can't shrink; start the cluster with `--set host.memory_bytes_max=SIZE`",
+                );
+            }
             FaultKind::SlowTransfer { .. } => {
                 return Err("a real snapshot is slowed only with its link; use `throttle`");
             }

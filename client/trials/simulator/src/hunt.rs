@@ -129,7 +129,8 @@ impl Sum {
     }
 
     fn covers_fault(&self, name: &str) -> bool {
-        name != FaultKind::OF_SMALL_DISKS && FaultKind::OF_RECOVERIES.contains(&name) == self.of_recoveries
+        !FaultKind::SHORTAGES.contains(&name)
+            && FaultKind::OF_RECOVERIES.contains(&name) == self.of_recoveries
     }
 
     fn covers_mark(&self, mark: &Mark) -> bool {

@@ -152,9 +152,7 @@ impl Writer<'_> {
     pub fn value(&mut self, value: &Value, depth: usize) -> Result<()> {
         // A small table can contain itself many times.
         if self.out.is_too_large() {
-            return fail(
-                "the result of the script is too large: it may have 1 GiB, if host.memory_bytes_max allows that",
-            );
+            return fail(super::RESULT_TOO_LARGE);
         }
         if depth > NESTING_MAX {
             self.out.error(b"ERR reached lua stack limit");

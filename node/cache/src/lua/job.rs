@@ -122,3 +122,7 @@ pub(crate) fn sha1_hex(bytes: &[u8]) -> String {
         |byte: u8| [byte >> 4, byte & 15].map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)]));
     Sha1::digest(bytes).into_iter().flat_map(digits).collect()
 }
+
+/// The error of a script whose result does not fit the memory.
+pub(crate) const RESULT_TOO_LARGE: &str =
+    "the result of the script is too large: it may have 1 GiB, if host.memory_bytes_max allows that";

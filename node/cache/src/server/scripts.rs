@@ -386,6 +386,7 @@ impl Server {
             client.wrote_async(cache.wave());
         }
         client.is_paused = false;
+        self.record_run(cache, client, now, args, &out.bytes[start..]);
         client.end_command(args, out, start);
         self.wake(cache, Some(client), now);
         self.invalidate(cache, Some(client));
@@ -506,6 +507,9 @@ impl Cx<'_> {
                 if let Some(mark) = script.mark.filter(|_| !zoo::on(Bug::HalfScript)) {
                     self.cache.return_to(&mark);
                     self.wrote = script.wrote;
+                }
+                if text.contains(lua::RESULT_TOO_LARGE) {
+                    self.refuse_script(&mut script, lua::RESULT_TOO_LARGE);
                 }
                 match is_counted {
                     true => out.error(text.as_bytes()),

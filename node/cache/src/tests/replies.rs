@@ -28,6 +28,36 @@ fn no_answer_shows_an_uncommitted_swap_or_setting() {
 }
 
 #[test]
+fn a_rename_that_is_rolled_back_reveals_no_uncommitted_change() {
+    for (change, read) in [("SET a 2", "GET a"), ("DEL c", "GET c")] {
+        let mut pair = pair();
+        pair.text(1, "MSET a 1 c 1");
+        uncommitted(&mut pair, 1, change);
+        uncommitted(&mut pair, 2, r#"EVAL "redis.call('RENAME', 'a', 'b') error('it fails')" 0"#);
+        assert_eq!(uncommitted(&mut pair, 3, read), []);
+    }
+}
+
+#[test]
+fn a_function_answers_with_its_code_from_a_snapshot() {
+    let [mut old, new] = [1, 2].map(|version| {
+        let mut pair = pair();
+        let code = format!("redis.register_function('f', function() return {version} end)");
+        pair.text(1, &format!(r##"FUNCTION LOAD "#!lua name=library\n{code}""##));
+        pair
+    });
+    assert_eq!(old.text(1, "FCALL f 0"), ":1\r\n");
+
+    let mut replaced = std::mem::replace(&mut old.primary, new.primary);
+    old.server.close_everyone(&mut replaced);
+    old.primary.replace(replaced);
+    old.release();
+
+    old.open(4);
+    assert_eq!(old.text(4, "FCALL f 0"), ":2\r\n");
+}
+
+#[test]
 fn a_write_of_unknown_outcome_is_not_answered_with_an_error() {
     let mut pair = pair();
     uncommitted(&mut pair, 1, "BLPOP list 0");

@@ -84,3 +84,15 @@ fn a_full_disk_refuses_growth_and_admits_removals() {
         assert!(!pair.text(1, removal).contains("OOM"), "{removal}");
     }
 }
+
+#[test]
+fn a_script_whose_result_is_too_large_rolls_its_transaction_back() {
+    let mut pair = super::long_scripts::pair();
+    let nearly_full = || plait_base::budget::Reading { allocated: 25 << 20, footprint: 0 };
+    pair.server.budget = plait_base::Budget::new(26 << 20, 0, nearly_full);
+
+    let script = r#"EVAL "local s = string.rep('x', 40000) return {s, s, s, s}" 0"#;
+    assert_eq!(pair.text(1, &format!("MULTI\nSET a 1\n{script}")), "+OK\r\n+QUEUED\r\n+QUEUED\r\n");
+    assert!(pair.text(1, "EXEC").starts_with("-EXECABORT"));
+    assert_eq!(pair.text(2, "EXISTS a"), ":0\r\n");
+}

@@ -363,7 +363,9 @@ impl Run {
                 continue;
             }
             let used = if is_tail { used } else { scan.end };
-            ops.extend(rewrite(scan, records, used, marks.durable));
+            if !zoo::on(Bug::TailNotRewritten) {
+                ops.extend(rewrite(scan, records, used, marks.durable));
+            }
             let mut top = Index::ZERO;
             scan.replay(records.len(), |_, _, content| {
                 if let Content::Entry(entry) = content {

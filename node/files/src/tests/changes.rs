@@ -25,8 +25,7 @@ fn at() -> std::ops::Range<u64> {
     0..24
 }
 
-/// Generates only the changes that the model supports: changes to names and contents.
-pub fn of_names_and_contents() -> impl Strategy<Value = Change> {
+fn of_names_and_contents() -> impl Strategy<Value = Change> {
     let kind = prop_oneof![3 => Just(Kind::File), 2 => Just(Kind::Directory)];
     let create = (ino(), name(), kind).prop_map(|(parent, name, kind)| Change::Create {
         parent,
@@ -88,7 +87,7 @@ fn lock() -> impl Strategy<Value = Lock> {
     )
 }
 
-/// All changes, including those that the model does not support. Limits are low enough to be reached.
+/// Changes to names, contents, attributes, locks and sessions. Limits are low enough to be reached.
 pub fn of_everything() -> impl Strategy<Value = Change> {
     let xattr = || {
         select(vec!["user.a", "user.b", "security.capability"])

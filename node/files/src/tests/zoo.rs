@@ -19,10 +19,7 @@ fn every_planted_bug_is_seen() {
     let binary = std::env::current_exe().expect("a test runs from a file");
     for bug in Bug::ALL {
         let test = match bug {
-            Bug::AppendAtOldEnd | Bug::RenameKeepsOldName | Bug::HoleKeepsContent => {
-                "tests::oracle::every_answer_is_the_naive_one"
-            }
-            Bug::FreedTooEarly | Bug::LockOutlivesNode => {
+            Bug::RenameKeepsOldName | Bug::HoleKeepsContent | Bug::FreedTooEarly | Bug::LockOutlivesNode => {
                 "tests::scripts::scripts_give_the_answers_that_they_say"
             }
             Bug::CachedBeyondLease | Bug::AttributesStayCached | Bug::KernelNotAwaited => {
@@ -35,9 +32,10 @@ fn every_planted_bug_is_seen() {
             | Bug::ContentNotAwaited
             | Bug::BackupUnpinsContents
             | Bug::ProofEndsNewerLocks
+            | Bug::OwnerWithoutNode
             | Bug::SleepCountsAsSilence => continue,
-            // This one needs a whole node, so the simulator must find it too.
-            Bug::SingleSkipsDisk => continue,
+            // These need a whole node or the simulator's model, so the simulator must find them too.
+            Bug::SingleSkipsDisk | Bug::AppendAtOldEnd => continue,
             Bug::DamageCutsPack => "packs::tests::any_flipped_bit_costs_one_chunk_at_most",
             Bug::FailedSyncRepeated | Bug::PackRemovedBeforeSync => {
                 "packs::tests::kept_chunks_survive_failed_syncs_full_disks_and_power_losses"

@@ -6,6 +6,7 @@
 use super::Doing;
 use crate::api::{Refusal, SessionId};
 use crate::node::Replica;
+use crate::reference::Observation;
 use plait_base::headroom::{self, DISK_FULL};
 use plait_base::{Bytes, Mono, Now, ProposalId, Room, Sizing};
 use plait_sql::Error;
@@ -104,6 +105,9 @@ impl Replica {
         let client = self.sessions.clients.get_mut(&id).expect("its operation was admitted");
         client.ordered = commits.then_some(proposal).or(client.ordered);
         client.ordered_at = self.rooms.store.state.applied();
+
+        let ticket = client.ticket;
+        self.observe(|| Observation::Proposed { id: proposal, ticket });
         Ok(())
     }
 

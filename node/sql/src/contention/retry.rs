@@ -17,6 +17,7 @@ use crate::session::named::UNLOCK;
 use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
+use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Isolation, StepResult, Store, Txn};
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -73,10 +74,15 @@ impl Session {
             txn.forget();
             let waits_for = WaitsFor::Position(*winner, Some(error));
             return self.again(job, working, waits_for);
-        } else if error.retry() && !matches!(error, Error::TimedOut { .. } | Error::NotPrimary { .. }) {
+        } else if error.retry()
+            && !matches!(error, Error::TimedOut { .. } | Error::NotPrimary { .. })
+            && !(zoo::on(Bug::VictimStaysOpen) && error == Error::Deadlock)
+        {
             self.txn = None;
         } else if let Some(txn) = &mut self.txn {
-            txn.undo();
+            if !zoo::on(Bug::FailedStatementStays) {
+                txn.undo();
+            }
             txn.statement_ended();
             self.log.forget();
         }

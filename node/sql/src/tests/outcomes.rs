@@ -104,6 +104,22 @@ fn a_snapshot_that_is_refused_is_not_acknowledged_first() {
 }
 
 #[test]
+fn the_newest_rows_are_read_only_under_a_lease() {
+    for setting in ["SET innodb_snapshot_isolation = OFF", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"] {
+        let (mut cluster, mut session) = prepared("");
+        for text in [setting, "BEGIN", "SELECT * FROM t"] {
+            sql(&mut cluster, &mut session, text).unwrap();
+        }
+        cluster.nodes[0].may_read = false;
+
+        for text in ["SELECT * FROM t FOR UPDATE", "DELETE FROM t"] {
+            let reply = sql(&mut cluster, &mut session, text);
+            assert!(matches!(reply, Err(Error::NotPrimary { .. })), "{setting}; {text}: {reply:?}");
+        }
+    }
+}
+
+#[test]
 fn each_write_is_weighed_by_what_it_does_to_the_data() {
     for (before, write, expected) in WRITES {
         let (_, sizings) = refusing(before, write, usize::MAX);

@@ -27,6 +27,12 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::RemovalNotExported
         | Bug::DenseBlocksOverlap => return None,
         Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
+        Bug::FailedStatementStays
+        | Bug::VictimStaysOpen
+        | Bug::ResetKeepsTransaction
+        | Bug::SnapshotMovesPastScan
+        | Bug::SavepointKeepsRewrite
+        | Bug::ExpiredStatementStays => return None,
         Bug::GrowthNotCertified => "tests::memory::of_two_transactions_that_fit_alone_the_second_is_refused",
         Bug::ImportForgetsIndexes | Bug::ImportForgetsDefaults => {
             "tests::memory::a_node_that_has_joined_counts_as_the_others_do"

@@ -9,6 +9,7 @@ use crate::store::Store;
 use crate::stored::Version;
 use crate::table::TableId;
 use crate::txn::Txn;
+use crate::txn::locking::missed_range;
 use crate::zoo;
 use crate::zoo::Bug;
 use plait_base::{Bytes, Seqno, Slot};
@@ -170,6 +171,9 @@ impl Txn {
                 to: range.to.as_deref().map(Bytes::copy_from_slice),
                 read_at: range.read_at,
             }));
+            set.ranges.extend(
+                part.unique_values().map(|(index, value)| missed_range(table, Some(index), value, at)),
+            );
         }
         for (id, key) in &self.unlocked.keys {
             let Some(table) = place(&mut set, *id) else { return false };
@@ -177,6 +181,9 @@ impl Txn {
             set.reads.push(ReadKey { table, key, read_at: at, held: false });
         }
         for (id, index, from, to) in &self.unlocked.ranges {
+            if zoo::on(Bug::SnapshotMovesPastScan) {
+                break;
+            }
             let Some(table) = place(&mut set, *id) else { return false };
             let (from, to) = (Bytes::copy_from_slice(from), to.as_deref().map(Bytes::copy_from_slice));
             set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at });

@@ -32,6 +32,15 @@ const PLACE_BYTES: u64 = 64;
 const WORDS_MAX: usize = 10_000;
 
 impl Part {
+    /// The unique values of the written rows, each with the position of its index. They were free in the snapshot.
+    pub(super) fn unique_values(&self) -> impl Iterator<Item = (usize, &[u8])> {
+        let unique = self.info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique);
+        unique.flat_map(|(n, def)| {
+            let values = self.places[n].iter().map(|entry| index::split(def, entry).0);
+            values.filter(|value| !key::has_null(value)).map(move |value| (n, value))
+        })
+    }
+
     /// Updates the transaction's own index entries after a row was written.
     pub(super) fn moved(&mut self, key: &[u8], before: Option<&[u8]>, now: Option<&[u8]>) {
         let length = |row: Option<&[u8]>| row.map_or(0, |row| row.len() as u64);
@@ -202,6 +211,20 @@ impl Txn {
             }
         }
         Ok(rivals)
+    }
+
+    /// Records the unique values that one of the transaction's own rows gives up as reads, because it has found them free.
+    pub(super) fn note_vacated(&mut self, info: &Arc<TableInfo>, before: &[u8], now: Option<&[u8]>) {
+        for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
+            let (value, is_null) = index::place_of(info, def, before);
+            if is_null || now.is_some_and(|row| index::place_of(info, def, row).0 == value) {
+                continue;
+            }
+
+            let past = Some(key::past(&value));
+            let lookup = Scan::through(Arc::clone(info), n, value, past, false);
+            self.walked(&lookup, Walk::End, self.isolation == Isolation::Serializable);
+        }
     }
 
     /// Refuses values that would duplicate another row in a unique key.

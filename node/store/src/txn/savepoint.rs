@@ -4,6 +4,7 @@ use crate::error::Error;
 use crate::table::TableId;
 use crate::txn::Txn;
 use crate::txn::locks::Undone;
+use crate::zoo::{self, Bug};
 
 /// Maximum number of savepoints in one transaction.
 const SAVEPOINTS_MAX: usize = 1_000;
@@ -90,6 +91,9 @@ impl Txn {
             let undone = match before {
                 Some(now) => {
                     self.undo_bytes -= super::write::written_bytes(&key, now.as_deref());
+                    if zoo::on(Bug::SavepointKeepsRewrite) {
+                        continue;
+                    }
                     let write = part.writes.get_mut(&key).expect("it was written before");
                     let undone = std::mem::replace(&mut write.now, now);
                     let now = write.now.clone();

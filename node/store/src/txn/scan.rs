@@ -190,10 +190,11 @@ impl Txn {
         if !certified && !self.unlocked.is_complete() {
             return;
         }
+        // A scan that yields is never resumed if its rows so far satisfy a LIMIT.
         let (from, to) = match (ended, &scan.last) {
-            (Walk::Yield, _) => return,
-            (Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),
-            (Walk::Stopped, Some(last)) => (scan.from.clone(), Some(key::after(last))),
+            (Walk::Yield, None) => return,
+            (Walk::Yield | Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),
+            (Walk::Yield | Walk::Stopped, Some(last)) => (scan.from.clone(), Some(key::after(last))),
             _ => (scan.from.clone(), scan.to.clone()),
         };
         if certified {

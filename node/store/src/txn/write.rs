@@ -96,6 +96,9 @@ impl Txn {
         if self.unlocked.len().0 > self.unlocked_at_mark.0 {
             self.unlocked.written(id, &key);
         }
+        if let Some(before) = found.row.as_deref().filter(|_| found.own) {
+            self.note_vacated(info, before, now.as_deref());
+        }
         let base = self.tables.get(&id).filter(|_| found.own).and_then(|part| part.writes[&key].base.clone());
         self.lock_entries(
             info,

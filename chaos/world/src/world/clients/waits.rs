@@ -9,6 +9,9 @@ use plait_base::Slot;
 impl World {
     /// Checks how long a client has waited for the answer to its request.
     pub(super) fn waited(&mut self, c: usize, what: impl Fn() -> String) {
+        if self.model_of(c).is_some_and(|(model, id)| model.may_wait(id)) {
+            return;
+        }
         let Some(running) = &self.clients[c].running else { return };
         if self.plan.loads.iter().any(|load| load.kind == "rebuild") {
             // Writes to the SQL store wait while the table is copied, even if all nodes are healthy. Requests to other

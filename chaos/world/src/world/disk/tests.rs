@@ -144,3 +144,36 @@ fn a_full_disk_keeps_a_part_of_what_it_was_given_and_says_what_it_did_not() {
         "the one write is the one that did not fit"
     );
 }
+
+/// The number of seeds in which a power loss takes a byte that was readable after `interrupt` and the synced write `next`.
+fn losses_after(interrupt: fn(&mut SimDisk, &mut Draws), next: Option<Persist>) -> usize {
+    let loses = |seed: &u64| {
+        let draws = &mut Draws::new(*seed, "test", 0);
+        let mut disk = with_file(1024);
+        disk.persist(write(2, 0, b"a"));
+        interrupt(&mut disk, draws);
+        if let Some(next) = &next {
+            disk.persist(next.clone());
+            disk.synced();
+        }
+
+        let before = disk.read(LOG).unwrap();
+        disk.power_loss(draws, false);
+        disk.read(LOG).unwrap() != before
+    };
+    (0..64).filter(loses).count()
+}
+
+#[test]
+fn bytes_of_a_killed_process_are_volatile_until_the_next_sync() {
+    let kill = |disk: &mut SimDisk, draws: &mut Draws| _ = disk.killed(draws);
+    assert!(losses_after(kill, None) > 0);
+    assert_eq!(losses_after(kill, Some(write(3, 600, b"b"))), 0);
+}
+
+#[test]
+fn bytes_of_a_failed_sync_are_volatile_until_they_are_written_again() {
+    let fail = |disk: &mut SimDisk, draws: &mut Draws| _ = disk.sync_failed(draws);
+    assert!(losses_after(fail, Some(write(3, 600, b"b"))) > 0);
+    assert_eq!(losses_after(fail, Some(write(3, 0, b"a"))), 0);
+}

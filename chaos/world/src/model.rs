@@ -1,0 +1,149 @@
+//! Generated workloads: arbitrary operations of one service, checked against a model of it.
+//!
+//! A model draws the requests of its clients, and follows the committed log, so it knows the order of all changes. Each
+//! answer must be one that the model allows, and each error needs a cause. A violation has the name `model`.
+//! Source: TigerBeetle, "Fuzzer Blind Spots (Meet Jepsen!)", 2025.
+
+mod cache;
+mod files;
+mod sql;
+
+use crate::invariant::Judge;
+use crate::plan::{LoadPlan, Plan};
+use crate::workload::{At, End, Form, Load, Next, Run, Writes};
+use plait_base::{Draws, Slot, Term};
+use plait_replica::cache::JournalEntry;
+use plait_replica::reference::{AppliedOp, Reference};
+use plait_replica::{Reply, Request};
+use plait_sql::{Step, StepResult, TableDef};
+use std::fmt;
+
+/// The names of these workloads.
+pub const NAMES: &[&str] = &["sql-model", "cache-model", "files-model"];
+
+/// Creates the workload that `load` names; `None` if it has no model.
+pub fn load(plan: &Plan, load: &LoadPlan) -> Option<Box<dyn Load>> {
+    let model: Box<dyn Model> = match load.kind.as_str() {
+        "sql-model" => Box::new(sql::SqlModel::new(plan, load)),
+        "files-model" => Box::new(files::FilesModel::new(plan, load)),
+        "cache-model" => Box::new(cache::CacheModel::new(plan, load)),
+        _ => return None,
+    };
+    Some(Box::new(Generated(model)))
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RequestId {
+    /// The number of the connection, which is unique in a run. Each connection has a new session.
+    pub connection: u64,
+    /// The number of the request on its connection, from 1.
+    pub number: u32,
+    pub slot: Slot,
+}
+
+impl fmt::Display for RequestId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "request {}.{} on {}", self.connection, self.number, self.slot)
+    }
+}
+
+/// The faults that any node has had during a connection, or shortly before it. They justify errors.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Causes {
+    /// True after any fault, and while a node recovers.
+    pub fault: bool,
+    pub low_memory: bool,
+    /// True if a disk was small or full, or has refused a checkpoint or a file's content.
+    pub low_disk: bool,
+}
+
+/// An operation of a committed entry.
+pub struct Commit<'a> {
+    pub op: &'a AppliedOp,
+    /// The request for which it was proposed; `None` if that is not this model's, and for the cache's batches.
+    pub request: Option<RequestId>,
+}
+
+/// The generator and the model of one service. An error describes a violation.
+pub trait Model {
+    /// SQL statements that run before the first connection. Each may be sent twice.
+    fn set_up(&self) -> Vec<String> {
+        Vec::new()
+    }
+
+    /// Returns whether a node that is not the cache's primary may refuse the requests without any fault.
+    fn needs_primary(&self) -> bool {
+        false
+    }
+
+    /// Says why the model could not check the whole run. The verdict is then *unknown*.
+    fn doubt(&self) -> Option<&'static str> {
+        None
+    }
+
+    /// Draws a connection's next request. `None` closes the connection.
+    fn request(&mut self, id: RequestId, draws: &mut Draws) -> Option<Request>;
+
+    /// Returns whether a request waits for another client, so that no time limit applies to it.
+    fn may_wait(&self, _id: RequestId) -> bool {
+        false
+    }
+
+    /// Notes that the node has taken the request. It must see all that was acknowledged before.
+    fn arrived(&mut self, id: RequestId);
+
+    /// Follows the journal of a node's cache, if the model [needs the primary](Self::needs_primary).
+    fn cache_ran(&mut self, _id: Option<RequestId>, _entry: JournalEntry) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Checks an answer. The operations that it acknowledges have been passed to `committed` before.
+    fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String>;
+
+    /// Notes that a connection was closed or has broken. If its last request has no answer, that may still commit.
+    fn closed(&mut self, connection: u64);
+
+    /// Follows the next entry of the log, as soon as any node knows that it is committed. `reference` has applied it.
+    fn committed(&mut self, term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String>;
+}
+
+/// A model as a workload. It needs no last read, because the nodes are compared with the reference.
+struct Generated(Box<dyn Model>);
+
+impl Load for Generated {
+    fn model(&mut self) -> Option<&mut dyn Model> {
+        Some(&mut *self.0)
+    }
+
+    fn texts(&self) -> Vec<String> {
+        self.0.set_up()
+    }
+
+    fn start(&mut self, _client: usize, _at: At, _judge: &Judge, _draws: &mut Draws) -> (Form, Writes) {
+        (Form::Connection, Writes::Alone)
+    }
+
+    fn done(&mut self, _client: usize, end: &End, _judge: &mut Judge) {
+        self.0.closed(end.at.op);
+    }
+
+    fn run(&mut self, _client: usize, _stage: u32, _last: &[StepResult], _run: &mut Run) -> Next {
+        unreachable!("a connection gets its requests from the model")
+    }
+
+    fn tables(&self) -> Vec<TableDef> {
+        Vec::new()
+    }
+
+    fn rows(&self) -> Vec<Step> {
+        Vec::new()
+    }
+
+    fn begun(&mut self, _client: usize, _judge: &Judge) {}
+
+    fn last_read(&self) -> Vec<Step> {
+        Vec::new()
+    }
+
+    fn last_check(&mut self, _slot: Slot, _results: &[StepResult], _judge: &mut Judge) {}
+}

@@ -1,0 +1,323 @@
+//! The sequential specification of a connection: its database, its transaction, its watched keys, and its scripts.
+//!
+//! Where a node has a choice, its answer tells which it has made: a refusal, or the members that `SPOP` takes.
+
+use super::draw::{self, SCRIPT_HEAD_WORDS};
+use super::{ASYNC_DATABASES, Words, describe, pipeline};
+use plait_replica::cache::{
+    CommandRun, CommandScope, DATABASES, Door, KeysPosition, Keyspace, Standalone, table,
+};
+use plait_wire::resp::Answer;
+use std::rc::Rc;
+
+/// Lua rounds larger integers.
+const LUA_INTEGER_MAX: u64 = 1 << 53;
+
+#[derive(Default, Clone)]
+pub(super) struct CacheSession {
+    db: usize,
+    name: Option<Vec<u8>>,
+    /// The commands since `MULTI`, and whether any other was refused.
+    queued: Option<Vec<Words>>,
+    has_failed: bool,
+    /// The position of the first `WATCH`. `EXEC` may give nil at any other position.
+    watches_since: Option<KeysPosition>,
+    /// Databases, keys and their versions. `EXEC` must give nil if one of these has changed.
+    watched: Vec<(usize, Vec<u8>, Option<u64>)>,
+}
+
+impl CacheSession {
+    pub fn allow_watched_changes(&mut self) {
+        self.watched.clear();
+    }
+
+    fn unwatch(&mut self) {
+        self.watches_since = None;
+        self.watched.clear();
+    }
+}
+
+/// All streams have the same version, because `WATCH` ignores the changes of their groups.
+fn version(keys: &Keyspace, db: usize, key: &[u8]) -> Option<u64> {
+    keys.db(db).get(key).map(|entry| if entry.value.kind() == "stream" { 0 } else { entry.wave })
+}
+
+/// Returns whether an answer says that memory or disk space is short.
+pub(super) fn is_refusal(answer: &Answer) -> bool {
+    matches!(answer, Answer::Error(text) if text.contains("OOM ") || text.contains("host.memory_bytes_max"))
+}
+
+pub(super) fn run_alone(
+    standalone: &mut Standalone,
+    keys: &mut Rc<Keyspace>,
+    scope: &CommandScope,
+    words: &[Vec<u8>],
+) -> Answer {
+    let bytes =
+        standalone.run(keys, scope, pipeline(&[words.to_vec()]).take_next().expect("it is a command"));
+    Answer::read(&mut &bytes[..]).ok().flatten().expect("each command has an answer")
+}
+
+fn status(text: &str) -> Answer {
+    Answer::Text(text.to_owned())
+}
+
+fn error(code: &str) -> Answer {
+    Answer::Error(code.to_owned())
+}
+
+fn elements(answer: &Answer) -> &[Answer] {
+    match answer {
+        Answer::List(items) => items,
+        other => std::slice::from_ref(other),
+    }
+}
+
+/// Compares two answers. Of an error, only the code counts. Sets and hashes have no order.
+fn compare(words: &Words, found: &Answer, expected: &Answer) -> Result<(), String> {
+    let is_permutation = |a: &[Answer], b: &[Answer], width| {
+        let count = |list: &[Answer], item: &[Answer]| list.chunks(width).filter(|it| *it == item).count();
+        a.len() == b.len() && a.chunks(width).all(|item| count(a, item) == count(b, item))
+    };
+    let is_same = match (found, expected) {
+        (Answer::Error(a), Answer::Error(b)) => a.split(' ').next() == b.split(' ').next(),
+        (Answer::List(a), Answer::List(b)) => match &words[0][..] {
+            b"keys" | b"hkeys" | b"hvals" | b"smembers" | b"sinter" | b"sunion" | b"sdiff" => {
+                is_permutation(a, b, 1)
+            }
+            b"hgetall" => is_permutation(a, b, 2),
+            _ => a == b,
+        },
+        _ => found == expected,
+    };
+
+    if !is_same {
+        let [found, expected] = [found, expected].map(|it| format!("{it:?}"));
+        return Err(format!("{} gets {found:.300} instead of {expected:.300}", describe(words)));
+    }
+    Ok(())
+}
+
+/// One command of a client, with all commands inside it.
+pub(super) struct Execution<'a> {
+    standalone: &'a mut Standalone,
+    session: &'a mut CacheSession,
+    run: &'a CommandRun,
+    /// True inside a transaction that can write.
+    is_in_transaction: bool,
+    is_in_script: bool,
+    pub keys: Rc<Keyspace>,
+    pub was_refused: bool,
+    /// True if the answer may depend on an `async` database.
+    pub uses_async: bool,
+}
+
+impl<'a> Execution<'a> {
+    pub fn new(
+        standalone: &'a mut Standalone,
+        session: &'a mut CacheSession,
+        keys: Rc<Keyspace>,
+        run: &'a CommandRun,
+    ) -> Self {
+        Execution {
+            standalone,
+            session,
+            run,
+            is_in_transaction: false,
+            is_in_script: false,
+            keys,
+            was_refused: false,
+            uses_async: false,
+        }
+    }
+
+    /// Runs a command, and checks the answer that the node has `found` for it.
+    pub fn check(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
+        let mut command = pipeline(std::slice::from_ref(words));
+        if let Err(why) = self.standalone.admit(self.run.door, command.take_next().expect("it is a command"))
+        {
+            self.session.has_failed = true;
+            return compare(words, found, &error(&why));
+        }
+
+        let session = &mut *self.session;
+        let expected = match (&words[0][..], &mut session.queued) {
+            (b"multi" | b"watch", Some(_)) | (b"exec" | b"discard", None) => error("ERR"),
+            (b"multi", None) => {
+                session.queued = Some(Vec::new());
+                session.has_failed = false;
+                status("OK")
+            }
+            (b"exec", Some(_)) => return self.check_exec(words, found),
+            (b"discard", Some(_)) => {
+                session.queued = None;
+                session.unwatch();
+                status("OK")
+            }
+            (b"reset", _) => {
+                *session = CacheSession::default();
+                status("RESET")
+            }
+            (b"quit", _) => status("OK"),
+            (_, Some(_)) if is_refusal(found) => {
+                session.has_failed = true;
+                self.was_refused = true;
+                return Ok(());
+            }
+            (_, Some(queued)) => {
+                queued.push(words.clone());
+                status("QUEUED")
+            }
+            (_, None) => return self.check_command(words, found),
+        };
+        compare(words, found, &expected)
+    }
+
+    fn check_exec(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
+        let session = &mut *self.session;
+        let queued = session.queued.take().expect("a transaction has begun");
+        let may_abort = session.watches_since.is_some_and(|since| since != self.run.position);
+        let must_abort = session.watched.iter().any(|(db, key, old)| version(&self.keys, *db, key) != *old);
+        session.unwatch();
+
+        self.was_refused = is_refusal(found);
+        match found {
+            _ if session.has_failed || self.was_refused => compare(words, found, &error("EXECABORT")),
+            _ if must_abort => compare(words, found, &Answer::Nil),
+            Answer::Nil if may_abort => Ok(()),
+            Answer::List(answers) if answers.len() == queued.len() => {
+                self.is_in_transaction = self.run.door == Door::Primary;
+                queued.iter().zip(answers).try_for_each(|(words, found)| self.check_command(words, found))
+            }
+            _ => Err(format!("a transaction of {} commands gets {found:?}", queued.len())),
+        }
+    }
+
+    fn check_command(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
+        if is_refusal(found) {
+            self.was_refused = true;
+            return match self.is_in_transaction {
+                true => Err(format!("a transaction went on after {} got {found:?}", describe(words))),
+                false => Ok(()),
+            };
+        }
+
+        let expected = match &words[0][..] {
+            b"select" => self.select(&words[1]),
+            b"watch" => self.watch(&words[1..]),
+            b"unwatch" => {
+                self.session.unwatch();
+                status("OK")
+            }
+            b"client" if words[1] == b"getname" => {
+                self.session.name.clone().map_or(Answer::Nil, Answer::Bytes)
+            }
+            b"client" if words[1] == b"setname" => {
+                self.session.name = Some(words[2].clone());
+                status("OK")
+            }
+            b"spop" => self.pop_members(words, found),
+            name if name.starts_with(b"eval") || name.starts_with(b"fcall") => {
+                return self.check_script(words, found);
+            }
+            _ => self.call(words),
+        };
+
+        let is_rounded = |it: &Answer| matches!(it, Answer::Integer(n) if n.unsigned_abs() > LUA_INTEGER_MAX);
+        if self.is_in_script && is_rounded(&expected) {
+            return Ok(());
+        }
+        compare(words, found, &expected)
+    }
+
+    fn call(&mut self, words: &[Vec<u8>]) -> Answer {
+        let CommandRun { door, time, .. } = *self.run;
+        let scope = CommandScope { door, db: self.session.db, time, woken_by: self.run.woken_by.clone() };
+        self.uses_async |= ASYNC_DATABASES.contains(&scope.db) || matches!(&words[0][..], b"move" | b"copy");
+        run_alone(self.standalone, &mut self.keys, &scope, words)
+    }
+
+    fn select(&mut self, number: &[u8]) -> Answer {
+        let Some(db) = (0..DATABASES).find(|db| db.to_string().as_bytes() == number) else {
+            return error("ERR");
+        };
+        self.session.db = db;
+        status("OK")
+    }
+
+    fn watch(&mut self, keys: &[Vec<u8>]) -> Answer {
+        let db = self.session.db;
+        self.session.watches_since.get_or_insert(self.run.position);
+
+        // A client of the replica's port stays connected if an `async` write is lost, and that loss is no change for it.
+        if self.run.door == Door::Primary || !ASYNC_DATABASES.contains(&db) {
+            self.session
+                .watched
+                .extend(keys.iter().map(|key| (db, key.clone(), version(&self.keys, db, key))));
+        }
+        status("OK")
+    }
+
+    /// Follows the node's random choice for `SPOP`, if that has the right number of distinct members.
+    fn pop_members(&mut self, words: &Words, found: &Answer) -> Answer {
+        let before = self.keys.clone();
+        let own_choice = self.call(words);
+        let count = elements(&own_choice).len();
+        if Rc::ptr_eq(&before, &self.keys) || elements(found).len() != count {
+            return own_choice;
+        }
+
+        let mut removal = vec![b"srem".to_vec(), words[1].clone()];
+        for member in elements(found) {
+            let Answer::Bytes(member) = member else { return own_choice };
+            removal.push(member.clone());
+        }
+
+        self.keys = before;
+        if self.call(&removal) == Answer::Integer(count as i64) { found.clone() } else { own_choice }
+    }
+
+    /// Checks a call of [`draw::script`]. If it fails, none of its commands counts.
+    fn check_script(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
+        let mut head = words[..SCRIPT_HEAD_WORDS].to_vec();
+        if words[0].starts_with(b"evalsha") {
+            // A node may also know a script that was only sent with `EVAL`.
+            let is_loaded = self.keys.setting(&[b"script:", &words[1][..]].concat()).is_some();
+            if !is_loaded && compare(words, found, &error("NOSCRIPT")).is_ok() {
+                return Ok(());
+            }
+            head[0] = b"eval".to_vec();
+            head[1] = draw::script(0).into();
+        }
+
+        // Without commands, the script gives its version or its error.
+        let empty = self.call(&head);
+        let (Answer::List(version), Answer::List(answers)) = (&empty, found) else {
+            return compare(words, found, &empty);
+        };
+        let commands: Vec<&[Vec<u8>]> = words[SCRIPT_HEAD_WORDS..].split_inclusive(|it| it == b";").collect();
+        if answers.len() != commands.len() + 1 || answers[0] != version[0] {
+            return Err(format!("{} in version {version:?} gets {found:?}", describe(words)));
+        }
+
+        let db = self.session.db;
+        let reads_only = words[0].ends_with(b"_ro");
+        self.is_in_script = true;
+        for (command, found) in commands.iter().zip(&answers[1..]) {
+            let words = command[..command.len() - 1].to_vec();
+            match reads_only && may_write(&words[0]) {
+                true => compare(&words, found, &error("ERR"))?,
+                false => self.check_command(&words, found)?,
+            }
+        }
+
+        self.is_in_script = false;
+        self.session.db = db;
+        Ok(())
+    }
+}
+
+/// Returns whether a command, or one of its subcommands, may write.
+pub(super) fn may_write(name: &[u8]) -> bool {
+    table::writing().any(|full| full.split('|').next().map(str::as_bytes) == Some(name))
+}

@@ -1,0 +1,187 @@
+//! The isolation levels: which committed states a transaction may have read, and when it may commit.
+//!
+//! A client can't know which snapshot it got. So the model runs the transaction on each state that the level allows, and
+//! keeps the runs that give the client's answers. The rules are those of `docs/reference/transactions.md`.
+
+use super::rows::{Answer, Filter, ID, Key, Row, Rows, Statement, Verb, has_duplicates};
+use plait_sql::Isolation;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The settings with which a transaction begins.
+#[derive(Debug, Clone, Copy)]
+pub struct Mode {
+    pub isolation: Isolation,
+    /// The value of `innodb_snapshot_isolation`.
+    pub is_snapshot_isolated: bool,
+    pub is_read_only: bool,
+}
+
+/// A statement of a transaction.
+#[derive(Debug, Clone)]
+pub struct Executed {
+    pub statement: Statement,
+    /// `None` while the statement has no answer.
+    pub answer: Option<Answer>,
+    /// The newest state that was acknowledged at its arrival, and the newest that was committed at its answer.
+    pub oldest: usize,
+    pub newest: usize,
+}
+
+#[derive(Debug, Clone)]
+pub struct Transaction {
+    pub mode: Mode,
+    /// The newest state that was acknowledged when it could first take a snapshot.
+    pub oldest: Option<usize>,
+    /// Its statements, without those that have failed or were rolled back.
+    pub statements: Vec<Executed>,
+    /// The name of each savepoint, and the number of statements before it.
+    pub savepoints: Vec<(u64, usize)>,
+}
+
+/// One way in which a transaction may have run.
+#[derive(Debug, Default, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Execution {
+    /// Each written row as it was read, and as it is now.
+    writes: BTreeMap<Key, (Option<Row>, Option<Row>)>,
+    /// The reads that are certified: a table, a condition, and the committed rows that met it.
+    locked: Vec<(usize, Filter, Vec<Row>)>,
+    /// The answer of the last statement.
+    pub answer: Option<Answer>,
+}
+
+impl Execution {
+    fn over(&self, committed: &Rows) -> Rows {
+        let mut rows = committed.clone();
+        for (key, (_, now)) in &self.writes {
+            match now {
+                Some(row) => rows.insert(*key, *row),
+                None => rows.remove(key),
+            };
+        }
+        rows
+    }
+
+    /// Runs one more statement. `None` if its answer is not the client's.
+    fn then(&self, executed: &Executed, committed: &Rows, isolation: Isolation) -> Option<Execution> {
+        let statement = &executed.statement;
+        let (answer, written) = statement.run(&self.over(committed));
+        if executed.answer.as_ref().is_some_and(|heard| *heard != answer) {
+            return None;
+        }
+
+        let mut next = self.clone();
+        for (key, now) in written {
+            next.writes.entry(key).or_insert((committed.get(&key).copied(), None)).1 = now;
+        }
+        if let Some(filter) = certified(statement, &answer, isolation) {
+            let rows = filter.select(committed, statement.table);
+            next.locked.push((statement.table, filter, rows));
+        }
+        next.answer = Some(answer);
+        Some(next)
+    }
+
+    pub fn changes_nothing(&self) -> bool {
+        self.writes.values().all(|(read, now)| read == now)
+    }
+
+    /// The state after a commit on top of `current`; `None` if certification must refuse that.
+    pub fn commit(&self, current: &Rows) -> Option<Rows> {
+        let loses_update = self.writes.iter().any(|(key, (read, _))| current.get(key) != read.as_ref());
+        let breaks_lock =
+            self.locked.iter().any(|(table, filter, rows)| filter.select(current, *table) != *rows);
+        let after = self.over(current);
+        (!loses_update && !breaks_lock && !has_duplicates(&after)).then_some(after)
+    }
+}
+
+/// The rows beside its writes that nobody else may change between a statement and its commit.
+fn certified(statement: &Statement, answer: &Answer, isolation: Isolation) -> Option<Filter> {
+    match (&statement.verb, answer, &statement.filter) {
+        (Verb::Select(_, order), Answer::Rows(rows), filter) if statement.is_locking_read() => {
+            if isolation == Isolation::ReadCommitted || order.limit.is_some() {
+                return Some(Filter::In(ID, rows.iter().filter_map(|row| row[ID]).collect()));
+            }
+            Some(filter.clone())
+        }
+        // At READ COMMITTED, a session of the same node may insert the key that was not found.
+        (Verb::Set(..) | Verb::Add(..) | Verb::Delete, _, filter @ Filter::Equal(ID, _))
+            if isolation != Isolation::ReadCommitted =>
+        {
+            Some(filter.clone())
+        }
+        _ => None,
+    }
+}
+
+impl Transaction {
+    pub fn new(mode: Mode) -> Transaction {
+        Transaction { mode, oldest: None, statements: Vec::new(), savepoints: Vec::new() }
+    }
+
+    /// Returns a copy that has one more statement.
+    pub fn with(&self, executed: Executed) -> Transaction {
+        let mut longer = self.clone();
+        longer.oldest.get_or_insert(executed.oldest);
+        longer.statements.push(executed);
+        longer
+    }
+
+    /// Returns whether the statement reads the transaction's snapshot, and not the newest rows.
+    fn reads_snapshot(&self, statement: &Statement) -> bool {
+        match self.mode.isolation {
+            Isolation::ReadCommitted => false,
+            Isolation::RepeatableRead if !self.mode.is_snapshot_isolated => {
+                !statement.writes() && !statement.is_locking_read()
+            }
+            Isolation::RepeatableRead | Isolation::Serializable => true,
+        }
+    }
+
+    /// Runs each statement on each of the states that `choices` gives for it.
+    fn run<'a>(&self, choices: impl Fn(&Executed) -> &'a [Rows]) -> BTreeSet<Execution> {
+        let mut executions = BTreeSet::from([Execution::default()]);
+        for executed in &self.statements {
+            for before in std::mem::take(&mut executions) {
+                let states = choices(executed).iter();
+                executions.extend(states.filter_map(|rows| before.then(executed, rows, self.mode.isolation)));
+            }
+        }
+        executions
+    }
+
+    /// The executions that give the client's answers. `history` has all committed states.
+    ///
+    /// A snapshot may move forward if no answer changes by that. So it can be any state up to the newest.
+    pub fn executions(&self, history: &[Rows]) -> BTreeSet<Execution> {
+        let last = history.len() - 1;
+        let has_snapshot = self.statements.iter().any(|it| self.reads_snapshot(&it.statement));
+        let oldest = self.oldest.filter(|_| has_snapshot).unwrap_or(last);
+
+        let run_with = |snapshot: usize| {
+            self.run(|it| match self.reads_snapshot(&it.statement) {
+                true => &history[snapshot..=snapshot],
+                false => &history[it.oldest..=it.newest.min(last)],
+            })
+        };
+        (oldest..=last).flat_map(run_with).collect()
+    }
+
+    /// Like `executions`, at a COMMIT. A node may then have run a transaction again that has shown no rows.
+    pub fn final_executions(&self, history: &[Rows]) -> BTreeSet<Execution> {
+        let mut replayed = self.clone();
+        if self.statements.iter().all(|it| it.statement.writes()) {
+            replayed.statements.iter_mut().for_each(|it| it.newest = usize::MAX);
+        }
+        replayed.executions(history)
+    }
+
+    /// The states that a commit on top of `current` may give, each with the answer of the last statement.
+    pub fn commits(&self, history: &[Rows], current: &Rows) -> Vec<(Rows, Option<Answer>)> {
+        let mut executions = self.run(|_| std::slice::from_ref(current));
+        if self.mode.isolation != Isolation::Serializable {
+            executions.extend(self.final_executions(history));
+        }
+        executions.into_iter().filter_map(|it| Some((it.commit(current)?, it.answer))).collect()
+    }
+}

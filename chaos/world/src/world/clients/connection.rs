@@ -1,0 +1,105 @@
+//! The clients of a [`Model`]. They send any requests on one connection, and go on after errors.
+//!
+//! The invariant `cause`: a node says that it can't serve, or that an outcome is unknown, only during a fault or the
+//! recovery from one.
+
+use crate::model::{Causes, Model, RequestId};
+use crate::plan::FaultKind;
+use crate::world::process::brief;
+use crate::world::story::Level;
+use crate::world::{CALM_AFTER_NS, MS, World};
+use plait_base::Outcome;
+use plait_replica::Reply;
+use plait_sql::Error;
+
+/// Returns the error in a reply if only a fault can justify it.
+fn outage(reply: &Reply) -> Option<Error> {
+    let error = match reply {
+        Reply::Refused(refusal) => refusal.clone().into(),
+        Reply::Store(Err(error)) => error.clone(),
+        _ => return None,
+    };
+    matches!(error, Error::NotPrimary { .. } | Error::TimedOut { .. } | Error::Unknown { .. })
+        .then_some(error)
+}
+
+impl World {
+    /// The model of a client's workload, and the client's present request.
+    pub(super) fn model_of(&mut self, c: usize) -> Option<(&mut dyn Model, RequestId)> {
+        let client = &self.clients[c];
+        let id = client.running.as_ref()?.request_id();
+        Some((self.loads[client.load].model()?, id))
+    }
+
+    /// Sends the next request of a client's connection, or closes it.
+    pub(super) fn send_next(&mut self, c: usize) {
+        let client = &mut self.clients[c];
+        let load = client.load;
+        let running = client.running.as_mut().expect("the connection is open");
+        running.requests += 1;
+        let id = running.request_id();
+
+        let model = self.loads[load].model().expect("only a model's clients have connections");
+        let Some(request) = model.request(id, &mut client.draws) else {
+            self.leave_session(c);
+            return self.end(c, Outcome::Yes, &[], None);
+        };
+
+        let think_ns = client.draws.below(self.plan.loads[load].think_us * 2000);
+        if self.tells(Level::Story) {
+            self.tell(format!("client {c}"), format!("{id}: {}", brief(&format!("{request:?}"))), None);
+        }
+        self.request(c, request, think_ns);
+
+        let ticket = self.clients[c].running.as_ref().and_then(|running| running.waiting);
+        if let Some((observer, ticket)) = self.observer.as_mut().zip(ticket) {
+            observer.requests.insert(ticket, (load, id));
+        }
+    }
+
+    pub(super) fn connection_replied(&mut self, c: usize, reply: &Reply) {
+        let running = self.clients[c].running.as_mut().expect("the connection is open");
+        running.waiting = None;
+        let connected_ns = running.begun_ns;
+        let causes = self.causes_since(connected_ns);
+
+        let (model, id) = self.model_of(c).expect("only a model's clients have connections");
+        let found = model.answered(id, reply, causes);
+        let is_elsewhere =
+            model.needs_primary() && self.look_at(id.slot).is_some_and(|it| !it.status.cache.primary);
+        if self.tells(Level::Story) {
+            self.tell(format!("client {c}"), format!("{id} gets {}", brief(&format!("{reply:?}"))), None);
+        }
+
+        let workload = &self.plan.loads[self.clients[c].load].kind;
+        if let Err(why) = found {
+            return self.judge.broken("model", format!("{workload}, {id}: {why}"));
+        }
+        if let Some(error) = outage(reply).filter(|_| !causes.fault && !is_elsewhere) {
+            return self
+                .judge
+                .broken("cause", format!("{workload}, {id}: no fault explains this error: {error}"));
+        }
+        self.send_next(c);
+    }
+
+    fn causes_since(&self, since_ns: u64) -> Causes {
+        let mut causes = Causes { fault: self.recovered_ns + CALM_AFTER_NS > since_ns, ..Causes::default() };
+        for fault in &self.plan.faults {
+            if fault.at_ms * MS > self.now_ns || fault.until_ms * MS + CALM_AFTER_NS < since_ns {
+                continue;
+            }
+
+            causes.fault = true;
+            causes.low_memory |= matches!(fault.kind, FaultKind::LowMemory { .. });
+            causes.low_disk |= matches!(
+                fault.kind,
+                FaultKind::SmallDisk { .. }
+                    | FaultKind::Full { .. }
+                    | FaultKind::KvError { .. }
+                    | FaultKind::PackSyncError { .. }
+            );
+        }
+        causes
+    }
+}
