@@ -8,6 +8,7 @@
 //! For the invariants, a request begins when the node receives it and ends when the node answers. The delay
 //! between client and node is not included, because it would only make the checks weaker.
 
+mod acks;
 mod clerk;
 mod connection;
 mod waits;
@@ -355,17 +356,6 @@ impl World {
         }
     }
 
-    /// Checks that each confirmed file content is on a majority of the disks, unless a node has lost its disk.
-    fn check_contents(&mut self) {
-        let lost = self.hosts.iter().any(|host| host.destroyed || host.wiped || host.from_copy);
-        for name in std::mem::take(&mut self.judge.confirmed) {
-            let disks = self.hosts.iter().filter(|host| host.contents.is_durable(&name)).count();
-            if disks < self.plan.slots().len().min(2) && !lost {
-                self.judge.broken("files", format!("a content was confirmed that is on {disks} disks"));
-            }
-        }
-    }
-
     pub(super) fn replied(&mut self, slot: Slot, ticket: Ticket, reply: plait_replica::Reply) {
         let c = client_of(ticket);
         if c != CLERK && self.waits(c, ticket) {
@@ -415,19 +405,6 @@ impl World {
                 self.end_with(c, outcome, &[], Some(&Error::from(refusal.clone())), None);
             }
             _ => self.end_with(c, Outcome::Yes, &[], None, Some(reply)),
-        }
-    }
-
-    fn check_ack(&mut self, slot: Slot, reply: &Result<Reply, Error>) {
-        if let Ok(Reply { seqno: Some(seqno), .. }) = reply
-            && let Some(look) = self.look_at(slot)
-        {
-            let applied = self.ordered[slot.at()];
-            let index = look.status.applied_index;
-            let found = self.judge.acks.yes(slot, seqno.0, applied, index);
-            if let Err(why) = found {
-                self.judge.broken("ack", why);
-            }
         }
     }
 

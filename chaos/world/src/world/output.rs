@@ -71,7 +71,15 @@ impl World {
                 unreachable!("all requests of the world have a ticket, and this is {sent:?}")
             }
             Output::CacheLoss(loss) => self.judge.losses.reported(&loss),
-            Output::Event(event) => self.event(slot, event),
+            Output::Event(event) => {
+                if let Event::Consensus(
+                    Consensus::SnapshotInstalled { .. } | Consensus::LeaderChanged { .. },
+                ) = event
+                {
+                    self.compare_soon(slot);
+                }
+                self.event(slot, event);
+            }
             Output::Stop(stop) => self.stopped(slot, stop),
         }
         for point in points.into_iter().flatten().filter(|point| *point != Point::VoteDurable) {
@@ -173,12 +181,6 @@ impl World {
         }
         if let Some(mark) = mark(&event) {
             self.marks.set(mark);
-        }
-        if matches!(
-            event,
-            Event::Consensus(Consensus::SnapshotInstalled { .. } | Consensus::LeaderChanged { .. })
-        ) {
-            self.compare_soon(slot);
         }
         match event {
             Event::Ordered { index, seqno, id, verdict, .. } => {
