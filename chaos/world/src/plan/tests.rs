@@ -179,7 +179,7 @@ fn a_refused_setting_is_named_with_its_place_and_its_values() {
 fn each_field_of_each_kind_of_fault_is_named_if_it_is_spoiled() {
     let mut kinds = std::collections::BTreeMap::new();
     let plans = (0..500).flat_map(|seed| [(seed, "swarm-std"), (seed, RECOVERIES)]);
-    for (seed, profile) in plans.chain([(1, "small-disks")]) {
+    for (seed, profile) in plans.chain([(1, "small-disks"), (1, "sql-model")]) {
         let faults = draw(seed, profile).expect("the profile exists").faults;
         kinds.extend(faults.into_iter().map(|fault| (fault.kind.name(), serde_json::json!(fault))));
     }
