@@ -168,7 +168,7 @@ impl Bug {
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
             Bug::Files(files::Bug::SleepCountsAsSilence | files::Bug::ProofEndsNewerLocks) => &["silence"],
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
-            Bug::Files(files::Bug::OwnerWithoutNode) => &["model"],
+            Bug::Files(files::Bug::OwnerWithoutNode | files::Bug::AppendAtOldEnd) => &["model"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => match bug {
                 S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
@@ -257,7 +257,7 @@ impl Bug {
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
-            Bug::Files(files::Bug::OwnerWithoutNode) => "files-model",
+            Bug::Files(files::Bug::OwnerWithoutNode | files::Bug::AppendAtOldEnd) => "files-model",
             Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",
             Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
             Bug::Cache(cache::Bug::ImportForgetsExpiry) => "cache-model",
