@@ -39,6 +39,10 @@ fn socket(line: &str, read_at: Instant, is_door: impl Fn(u16) -> bool) -> Option
     let port = |at: usize| u16::from_str_radix(fields.get(at)?.rsplit_once(':')?.1, 16).ok();
     let (own, other) = (port(1)?, port(2).filter(|port| *port != 0)?);
     let ticks_left = u32::from_str_radix(fields.get(5)?.split_once(':')?.1, 16).ok()?;
+    if fields[3] == TIME_WAIT && ticks_left == 0 {
+        // The kernel removes an expired connection some seconds late. Its expiry would seem to move.
+        return None;
+    }
     let expires = (fields[3] == TIME_WAIT).then(|| read_at + TICK * ticks_left);
 
     if is_door(other) {
@@ -144,7 +148,7 @@ impl Sockets {
 #[test]
 fn either_end_of_a_connection_names_it() {
     let line = |own: &str, other: &str, state: &str| {
-        format!("3: 0100007F:{own} 0100007F:{other} {state} 0:0 00:0 0 0 0 42 1")
+        format!("3: 0100007F:{own} 0100007F:{other} {state} 0:0 03:1 0 0 0 42 1")
     };
     let now = Instant::now();
     let read = |line: String| socket(&line, now, |port| port == 0x33ff);
@@ -154,8 +158,9 @@ fn either_end_of_a_connection_names_it() {
     );
     assert_eq!(
         read(line("33FF", "A000", "06")),
-        Some(Socket { ports: (0xa000, 0x33ff), open_as: None, expires: Some(now) })
+        Some(Socket { ports: (0xa000, 0x33ff), open_as: None, expires: Some(now + TICK) })
     );
+    assert_eq!(read(line("33FF", "A000", "06").replace("03:1", "03:0")), None);
     assert_eq!([read(line("33FF", "0000", "0A")), read(line("A000", "0050", "01"))], [None, None]);
 }
 
