@@ -106,27 +106,26 @@ test("buttons kill and pause units, and bring them back", async () => {
 });
 
 test("the headline, the status and the stories include the site, and the timeline fits on a laptop", async () => {
-  const laptop = await open(browser, cluster.address, { viewport: { width: 1280, height: 720 } });
+  await page.close();
+  page = await open(browser, cluster.address, { viewport: { width: 1280, height: 720 } });
   const fits = async (name) => {
-    const [slider, bar] = await Promise.all(["#slider", "#command"].map((part) => laptop.locator(part).boundingBox()));
+    const [slider, bar] = await Promise.all(["#slider", "#command"].map((part) => page.locator(part).boundingBox()));
     assert.ok(slider.y + slider.height <= (bar?.y ?? 720), `${name}: the slider is at ${slider.y}`);
-    await assertReadable(laptop, name);
+    await assertReadable(page, name);
   };
-  await shows("#site-sentence", "every level has a spare", laptop);
+  await shows("#site-sentence", "every level has a spare");
   await fits("site-healthy");
-  await press("Kill lb1", laptop);
-  await shows("#banner[data-level=impaired]", "The site serves, without lb1.", laptop);
-  await press("Kill lb2", laptop);
-  await shows("#banner[data-level=down]", "The site does not serve: it lacks lb1, lb2.", laptop);
-  await shows("#stories", "No balancer was left", laptop);
-  await shows(unit("lb2"), "killed", laptop);
+  await press("Kill lb1");
+  await shows("#banner[data-level=impaired]", "The site serves, without lb1.");
+  await press("Kill lb2");
+  await shows("#banner[data-level=down]", "The site does not serve: it lacks lb1, lb2.");
+  await shows("#stories", "No balancer was left");
+  await shows(unit("lb2"), "killed");
   assert.equal((await cluster.json("status")).site_trouble.serves, false);
   await fits("site-broken");
-  await press("Heal everything", laptop);
-  await laptop.waitForSelector("#banner[data-level=good]");
-  await shows("#site-sentence", "every level has a spare", laptop);
-  assert.deepEqual(laptop.troubles, []);
-  await laptop.close();
+  await press("Heal everything");
+  await page.waitForSelector("#banner[data-level=good]");
+  await shows("#site-sentence", "every level has a spare");
 });
 
 test("a buyer gets exactly one order, although n2 dies between the cart and the checkout", async () => {

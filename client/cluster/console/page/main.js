@@ -25,6 +25,7 @@ const windowChoice = /** @type {HTMLSelectElement} */ (byId("window"));
 /** The past moment that the page shows, and the end of the timeline meanwhile. @type {{ at: number, end: number } | null} */
 let past = null;
 let isPlaying = false;
+let isPaintDue = false;
 
 async function paint() {
   const [wanted, newest] = [past, known.frames.at(-1)];
@@ -57,6 +58,16 @@ async function paint() {
   } else if (trouble) {
     setText(byId("sentence"), trouble);
   }
+}
+
+/** Paints once for all the frames that have arrived, so that a busy machine does not fall behind. @returns {void} */
+function paintSoon() {
+  if (isPaintDue) return;
+  isPaintDue = true;
+  requestAnimationFrame(() => {
+    isPaintDue = false;
+    paint();
+  });
 }
 
 /** @param {number | null} at @returns {void} */
@@ -105,7 +116,8 @@ follow((part) => {
   if (part === "hello" && known.hello) greet(known.hello);
   if (part === "site") followSite();
   if (part === "job") showLoad(known.job);
-  if (part === "link" || (part === "frame" && !past)) paint();
+  if (part === "link") paint();
+  if (part === "frame" && !past) paintSoon();
 });
 if (recording) {
   windowChoice.value = "0";
