@@ -164,6 +164,7 @@ fn a_slow_link_carries_each_content_about_once() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_full_disk_is_named_and_its_space_comes_back() {
     let mut cluster = Cluster::new("full-contents");
     cluster.set("limits.segment_bytes", "4MiB");

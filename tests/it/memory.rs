@@ -46,6 +46,7 @@ fn fill(cluster: &Cluster, statement: &str) -> (u32, bool) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_full_memory_is_a_refusal() {
     let cluster = Cluster::new("memory");
     let sql = |text: &str| cluster.plait(&["sql", "-e", text]).ok();

@@ -172,6 +172,7 @@ mod long {
 
     /// In each round one node keeps its disk, so no row may be lost. `PLAIT_ROUNDS` asks for more rounds.
     #[test]
+    #[ignore = "nightly"]
     fn any_sequence_of_commands_ends_in_a_serving_cluster() {
         let mut cluster = Cluster::new("walk");
         // Some nodes are then filled from the log, and some by a snapshot.

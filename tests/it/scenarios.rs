@@ -88,6 +88,7 @@ fn wipe(cluster: &Cluster, node: u8) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn three_connections() {
     if !python("pymysql") {
         return;
@@ -145,6 +146,7 @@ fn ids_are_distinct_while_a_node_is_seeded_anew() {
 
 /// Scenario 28 (galera_gcs_fc_limit): while one node is frozen, the other two continue to commit.
 #[test]
+#[ignore = "nightly"]
 fn a_frozen_node_holds_nobody_up() {
     if !need::program("mariadb") {
         return;

@@ -25,6 +25,7 @@ fn a_seed_is_a_run() {
 /// The simulator finds a bug that only the whole history reveals. It then shrinks the failing run and renders
 /// a report.
 #[test]
+#[ignore = "nightly"]
 fn a_lost_update_is_found_made_small_and_drawn() {
     let with_seed = |n| ["--seed", n, "--workload", "list-append", "--bug", "SameOriginSkipped"];
     let run = |seed: &[&str]| chaos(&[&["run", "--json"], seed].concat());

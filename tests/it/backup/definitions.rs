@@ -291,6 +291,7 @@ fn a_troubled_backup_of_5a30c59_gives_all_its_rows() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_restore_and_a_verification_name_the_broken_definitions() {
     let (Some(home), old) = (Home::new(), Scratch::with_troubles()) else { return };
     std::fs::create_dir_all(home.backups())

@@ -129,6 +129,7 @@ fn valkey_9_is_backed_up_and_moved() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_restore_needs_no_flags_of_renameat2() {
     let Some(home) = Home::up().filter(|_| need::program("strace")) else { return };
     home.rows("default", "CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (7)");

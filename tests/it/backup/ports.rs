@@ -25,6 +25,7 @@ fn opened_by(home: &Home, words: &[&str], bases: &[u16]) -> BTreeSet<u16> {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_passing_cluster_takes_the_ports_of_no_cluster_that_is_down() {
     let Some(home) = Home::up() else { return };
     home.create();

@@ -35,6 +35,7 @@ fn await_refusal(directory: &Path) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_scenarios_of_gluster_end_with_equal_trees() {
     let Some(cluster) = up("files-gluster") else { return };
     for (number, scenario) in include_str!("gluster.txt").split("\n\n").enumerate() {

@@ -31,6 +31,7 @@ fn first_error(client: &mut Raw, statement: impl Fn(u32) -> String) -> (u16, Str
 
 /// Without a limit on the estimate, only the measured memory stops them.
 #[test]
+#[ignore = "nightly"]
 fn empty_tables_are_refused_by_each_defence_and_the_cluster_starts_again() {
     for setting in ["sql.memory_bytes_max", "host.memory_bytes_max"] {
         let mut cluster = Cluster::new("memory-tables");
@@ -74,6 +75,7 @@ fn readers_of_a_stream_that_never_acknowledge_are_refused() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn words_defaults_and_plans_keep_to_the_limit_and_a_full_store_is_restored_under_it() {
     let cluster = Cluster::new("memory-derived");
     let mut client = start(&cluster);

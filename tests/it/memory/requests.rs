@@ -47,6 +47,7 @@ fn set_values(cluster: &Cluster, db: &str, count: u32) -> Option<String> {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn an_idle_reader_is_ended_and_the_writer_goes_on() {
     let cluster = with_wide_rows("memory-reader");
     let (mut reader, mut writer) = (Raw::open(&cluster, 1), Raw::open(&cluster, 2));
@@ -118,6 +119,7 @@ fn the_cache_keeps_to_its_share_and_the_cluster_starts_again() {
 
 /// The node holds its old state until the new one is complete.
 #[test]
+#[ignore = "nightly"]
 fn a_node_whose_shares_are_full_receives_a_snapshot() {
     const FILL_FILES: &str = "eval \"$(plait env)\" && cd $PLAIT_FILES/n1/var && python3 -c \"import os
 for name in map(str, range(9999)): open(name, 'w').close(); os.setxattr(name, 'user.a', bytes(30000))\"";
@@ -161,6 +163,7 @@ fn data_above_a_new_budget_opens_whole() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_tree_of_the_files_keeps_to_its_share() {
     let mut cluster = Cluster::new("memory-files");
     cluster.set(SETTING, "64MiB");
@@ -181,6 +184,7 @@ fn longest_log(cluster: &Cluster) -> u64 {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_large_cache_has_a_longer_log_which_a_start_reads_in_parts() {
     const CACHE: u64 = 60 << 20;
     let mut cluster = Cluster::new("memory-replay");

@@ -51,6 +51,7 @@ fn finds_only_the_fault(cluster: &Cluster, server: &mut Command, port: u16, driv
 }
 
 #[test]
+#[ignore = "nightly"]
 fn pdo_mysqli_and_phpredis() {
     if need::program("php") && need::program("curl") {
         let (cluster, mut php) = (shop("sweep-php"), Command::new("php"));
@@ -61,6 +62,7 @@ fn pdo_mysqli_and_phpredis() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn mysql2_and_ioredis() {
     let dir = root().join("tests/console");
     if need::met("mysql2", dir.join("node_modules/mysql2").exists(), "is not installed")
@@ -87,6 +89,7 @@ fn example_passes(dir: &str, command: &[&str], summary: &str) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_example_for_pytest() {
     example_passes("pytest", &["pytest", "-p", "no:cacheprovider"], "4 passed");
 }

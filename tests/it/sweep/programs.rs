@@ -180,6 +180,7 @@ fn accepted_effects_are_kept() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn a_compensation_is_no_harm_and_can_be_accepted() {
     let Some(cluster) = start("sweep-accept") else { return };
     let swept = verdict(&sweep(&cluster, "compensation", &[]), 3);
