@@ -202,6 +202,8 @@ impl Bug {
                 | S::ResetKeepsTransaction
                 | S::SnapshotMovesPastScan
                 | S::SavepointKeepsRewrite
+                | S::ImplicitCommitDenied
+                | S::PreparationTakenForCommit
                 | S::ExpiredStatementStays => &["model"],
                 S::ReplayBlind => &["total"],
                 S::RefusedKeepsResult => &["outcome"],
@@ -286,6 +288,8 @@ impl Bug {
                 | store::Bug::ResetKeepsTransaction
                 | store::Bug::SnapshotMovesPastScan
                 | store::Bug::SavepointKeepsRewrite
+                | store::Bug::ImplicitCommitDenied
+                | store::Bug::PreparationTakenForCommit
                 | store::Bug::ExpiredStatementStays,
             ) => "sql-model",
             _ => asked,

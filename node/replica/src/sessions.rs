@@ -522,8 +522,8 @@ impl Replica {
         let ticket = client.ticket;
         let may_report_commit = match &reply {
             Ok(reply) => reply.seqno.is_some(),
-            // The statements before the failed one have succeeded, so no refusal may replace this reply.
-            Err(error) => matches!(error, Error::After { .. }),
+            // No refusal may replace such an error, because it would deny the commit.
+            Err(error) => matches!(error, Error::After { .. }) || client.session.failed_after_commit,
         };
         let commit = client.ordered.filter(|_| may_report_commit);
         let free = match commit {

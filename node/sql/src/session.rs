@@ -11,6 +11,7 @@
 
 pub(crate) mod action;
 pub(crate) mod collations;
+mod definitions;
 pub(crate) mod env;
 mod job;
 mod known;
@@ -28,7 +29,6 @@ pub(crate) mod work;
 
 use crate::activity::Others;
 use crate::contention::replay::StatementLog;
-use crate::ddl::alter::Alter;
 use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
@@ -40,12 +40,14 @@ use job::Plan;
 pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
 use plait_store::zoo::{self, Bug};
-use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue, op};
+use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue};
 use std::time::Duration;
 use work::Working;
 
 /// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
 pub const RETRIES_MAX: u32 = 4;
+/// The same for a change of a definition. Of those that race, each round lets only one pass.
+const DEFINITION_RETRIES_MAX: u32 = 200;
 
 /// The information about the node that a session needs.
 pub struct Context<'a> {
@@ -132,6 +134,8 @@ pub struct Session {
     admitted: [u64; 2],
     /// Number of successful replays at COMMIT. The caller may set it to 0.
     pub replays: u64,
+    /// True if the last request that failed had committed something before.
+    pub failed_after_commit: bool,
 }
 
 /// Result of one step of the interpreter.
@@ -152,6 +156,7 @@ impl Session {
             vars: Vars::new(slot),
             admitted: [0; 2],
             replays: 0,
+            failed_after_commit: false,
         }
     }
 
@@ -325,7 +330,8 @@ impl Session {
         assert!(!job.waits() || job.verdict.is_some(), "a session that waits for a verdict is not run");
         job.piece_bytes = local.piece_bytes;
         job.lease_missed.take_if(|_| ctx.may_read.is_ok());
-        if let Some(op) = job.send_more(ctx.now.mono) {
+        job.settle_preparation(ctx.now.mono);
+        if let Some(op) = job.send_more() {
             self.job = Some(job);
             return Progress::Order(op);
         }
@@ -345,8 +351,10 @@ impl Session {
                     job.lease_missed = None;
                     self.end_starving(&mut job);
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
+                    let error = job.after_implicit_commit(error);
                     let Err(error) = job.recover(error, &mut self.vars) else { continue };
                     self.vars.failed(&error);
+                    self.failed_after_commit = job.seqno.is_some();
                     let after = matches!(job.plan, Plan::Sql(_)) && !job.results.is_empty();
                     let hangup = hangs_up(&error);
                     if hangup {
@@ -385,6 +393,7 @@ impl Session {
                     return self.replay(job, txn.isolation(), log, then, error, ctx);
                 }
                 watch::committed(&txn, None, &mut self.vars);
+                job.has_committed_transaction = true;
                 self.committed(job, store, ctx, then)
             }
             Phase::Create => match job.ruled(store) {
@@ -430,6 +439,7 @@ impl Session {
         };
         if between {
             job.settled_results = job.results.len();
+            job.has_committed_transaction = false;
         }
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
@@ -548,7 +558,7 @@ impl Session {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Alter(alter)));
                 }
-                self.alter(job, store, ctx, alter, RETRIES_MAX)
+                self.alter(job, store, ctx, alter, DEFINITION_RETRIES_MAX)
             }
             Action::Drop(drops) => {
                 if self.txn.is_some() {
@@ -606,59 +616,6 @@ impl Session {
             }
             Err(error) => Flow::Fail(error),
         }
-    }
-
-    /// Plans a table's new definition, and returns the operation to put into the log.
-    fn alter(
-        &mut self,
-        job: &mut Job,
-        store: &Store,
-        ctx: &Context<'_>,
-        alter: Box<Alter>,
-        tries_left: u32,
-    ) -> Flow {
-        let mut txn = Txn::new(Isolation::ReadCommitted);
-        let planned = txn
-            .statement(store, &ctx.may_read, &ctx.may_go_on)
-            .and_then(|()| alter.planned(&mut txn, store, &mut self.vars, ctx));
-        job.rest_on(txn.depends_on());
-        match planned {
-            Err(error) => job.fail_or_await_lease(error, Action::Alter(alter), ctx),
-            Ok(None) => {
-                if !self.vars.excused {
-                    watch::defined(&alter.0, &mut self.vars);
-                }
-                job.results.push(StepResult::Done(Done::default()));
-                Flow::Continue
-            }
-            Ok(Some(op)) => {
-                job.phase = Phase::Alter { alter, tries_left };
-                Flow::Return(Progress::Order(op.encode()))
-            }
-        }
-    }
-
-    /// Returns the operation that drops the next table. At the end, missing tables are reported: as a note with
-    /// IF EXISTS, otherwise as an error. As in MySQL, the existing tables are dropped in both cases.
-    fn drop_next(&mut self, job: &mut Job, drops: Drops) -> Flow {
-        if let Some(name) = drops.names.front() {
-            let (name, along, unchecked) = (name.clone(), drops.along.clone(), drops.unchecked);
-            let op = op::Drop { name, if_exists: false, along, unchecked, view: drops.view };
-            let op = Op::Drop(op).encode();
-            job.phase = Phase::Drop(drops);
-            return Flow::Return(Progress::Order(op));
-        }
-        if !drops.missing.is_empty() {
-            let names: Vec<_> = drops.missing.iter().map(|name| self.vars.dotted(name)).collect();
-            let (code, what) = if drops.view { (4092, "VIEW:") } else { (1051, "table") };
-            let message = format!("Unknown {what} '{}'", names.join(","));
-            if !drops.if_exists {
-                return Flow::Fail(Error::Sql { code, state: "42S02", message });
-            }
-            self.vars.note(code, message);
-        }
-        job.results.push(StepResult::Done(Done::default()));
-        Flow::Continue
     }
 
     /// After an implicit commit, runs the action `then` that caused it. Otherwise reports the result of COMMIT.

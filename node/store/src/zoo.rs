@@ -91,4 +91,8 @@ plait_base::planted_bugs! {
     SavepointKeepsRewrite,
     /// A transaction stays open with the writes of a statement whose answer was replaced by an error.
     ExpiredStatementStays,
+    /// A statement that fails after its implicit commit tells the client to run the transaction again.
+    ImplicitCommitDenied,
+    /// An unknown outcome names a lock or a block of ids that the statement has needed, as if that were its commit.
+    PreparationTakenForCommit,
 }

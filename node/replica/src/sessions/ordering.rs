@@ -94,7 +94,6 @@ impl Replica {
 
     fn propose_for(&mut self, now: Now, id: SessionId, op: Bytes) -> Result<(), Error> {
         let (bytes, op) = (op.len() as u64, Op::with_rules(op, self.versions().rules));
-        let commits = !Op::is_piece(&op);
         let proposal = self.consensus.propose(now, Room::Store, op).map_err(Refusal::from)?;
 
         self.counters.replicated += 1;
@@ -103,7 +102,9 @@ impl Replica {
         self.sessions.ordering.proposed_bytes += bytes;
 
         let client = self.sessions.clients.get_mut(&id).expect("its operation was admitted");
-        client.ordered = commits.then_some(proposal).or(client.ordered);
+        if !client.session.is_preparing() {
+            client.ordered = Some(proposal);
+        }
         client.ordered_at = self.rooms.store.state.applied();
 
         let ticket = client.ticket;

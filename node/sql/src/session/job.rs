@@ -12,6 +12,7 @@ use crate::session::sending::{PIECE_BYTES, Sending};
 use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
 use plait_base::{Mono, Seqno};
+use plait_store::zoo::{self, Bug};
 use plait_store::{Error, StepResult, Store, Txn, Verdict};
 
 /// The current request.
@@ -20,10 +21,14 @@ pub(crate) struct Job {
     pub(crate) results: Vec<StepResult>,
     /// So many of the results belong to statements that have succeeded. The others are provisional.
     pub(super) settled_results: usize,
+    /// True if the current statement has committed the writes of the open transaction.
+    pub(super) has_committed_transaction: bool,
     pub(crate) seqno: Option<Seqno>,
     pub(crate) depends_on: Seqno,
     pub(crate) phase: Phase,
     pub(crate) verdict: Option<Result<Verdict, Error>>,
+    /// The time of the request's last slice.
+    pub(super) ran_at: Mono,
     /// A commit that travels in pieces, and the size of its pieces.
     pub(super) sending: Option<Sending>,
     pub(super) piece_bytes: usize,
@@ -81,11 +86,13 @@ impl Job {
             plan,
             results: Vec::new(),
             settled_results: 0,
+            has_committed_transaction: false,
             lacks_memory_since: None,
             seqno: None,
             depends_on: Seqno::ZERO,
             phase: Phase::Next,
             verdict: None,
+            ran_at: Mono(0),
             sending: None,
             piece_bytes: PIECE_BYTES,
             starving: Starving::No,
@@ -160,6 +167,48 @@ impl Job {
             }
             Phase::Commit { .. } | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => true,
         }
+    }
+
+    /// What the awaited operation brings, if it only prepares the statement's commit.
+    pub(super) fn preparation(&self) -> Option<&'static str> {
+        match (&self.phase, &self.starving) {
+            _ if zoo::on(Bug::PreparationTakenForCommit) => None,
+            _ if self.sending.is_some() => Some("the log to take a large transaction"),
+            (_, Starving::Locking(_)) => Some("the locks of the statement's tables"),
+            (Phase::Work(working), _) => match working.waits_for {
+                WaitsFor::Ids(_) => Some("a block of ids"),
+                WaitsFor::Table => Some("the table of locks"),
+                _ => None,
+            },
+            _ => None,
+        }
+    }
+
+    /// Turns the unknown outcome of a preparation into a time-out, because the statement has certainly written nothing.
+    pub(super) fn settle_preparation(&mut self, now: Mono) {
+        if let Some(Err(Error::Unknown { .. })) = self.verdict
+            && let Some(what) = self.preparation()
+        {
+            let waited_ms = now.since(self.ran_at).as_millis() as u64;
+            self.verdict = Some(Err(Error::TimedOut { what, waited_ms }));
+        }
+        self.ran_at = now;
+    }
+
+    /// Replaces an error that would make the client repeat a transaction which the statement has committed implicitly.
+    pub(super) fn after_implicit_commit(&self, error: Error) -> Error {
+        if !self.has_committed_transaction || !error.retry() || zoo::on(Bug::ImplicitCommitDenied) {
+            return error;
+        }
+
+        // As in MySQL, a time-out concerns only its statement.
+        let code = if error.code().0 == 1205 { 1205 } else { 1105 };
+        let text = error.to_string();
+        let cause = text.rsplit_once("; ").map_or(&text[..], |(cause, _advice)| cause);
+        let message = format!(
+            "the transaction is committed, but this statement has failed after that: {cause}; repeat only the statement"
+        );
+        Error::Sql { code, state: "HY000", message }
     }
 
     pub(super) fn rest_on(&mut self, seqno: Seqno) {

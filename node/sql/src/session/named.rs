@@ -267,6 +267,8 @@ impl Named {
             Ask::Release { name } => match look(name, true)? {
                 None => Found::Answer(None),
                 Some(lock) if !lock.is_of(&me) => Found::Answer(Some(0)),
+                // A reset of the connection has left it to the node.
+                Some(_) if !env.vars.locks.has(name) => Found::Answer(None),
                 Some(_) if env.vars.locks.0.get(name).is_some_and(|hold| hold.times > 1) => Found::Less,
                 Some(_) => give_back(env, &info, vec![name.clone()])?,
             },

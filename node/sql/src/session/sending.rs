@@ -7,7 +7,7 @@ use super::action::Action;
 use super::memory::admit_growth;
 use super::work::WaitsFor;
 use super::{Context, Flow, Job, Phase, Progress, Session};
-use plait_base::{Budget, Bytes, Mono, Seqno, Sizing};
+use plait_base::{Budget, Bytes, Seqno, Sizing};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
 
@@ -27,7 +27,6 @@ const RETRY_AFTER: std::time::Duration = std::time::Duration::from_millis(200);
 pub(crate) struct Sending {
     rest: std::vec::IntoIter<Bytes>,
     stored: Vec<Seqno>,
-    since: Mono,
 }
 
 impl Session {
@@ -55,6 +54,12 @@ impl Session {
         (sizing, later.chain([op]).map(|piece| piece.len() as u64).sum())
     }
 
+    /// Returns whether the operation that [`Progress::Order`] has returned only prepares a commit. Its outcome is then
+    /// not that of the client's statement.
+    pub fn is_preparing(&self) -> bool {
+        self.job.as_ref().is_some_and(|job| job.preparation().is_some())
+    }
+
     /// Commits the open transaction, if there is one, and continues with `then`.
     pub(crate) fn commit(
         &mut self,
@@ -70,7 +75,7 @@ impl Session {
         job.rest_on(txn.depends_on());
 
         let (now, since) = (ctx.now.mono, job.lacks_memory_since.take());
-        match job.send(&txn, store, self.vars.held.budget(), now) {
+        match job.send(&txn, store, self.vars.held.budget()) {
             Err(error) if self.may_pass(&error, since, store, now) => {
                 self.txn = Some(txn);
                 job.lacks_memory_since = since.or(Some(now));
@@ -91,13 +96,7 @@ impl Session {
 
 impl Job {
     /// The first operation of a commit; `None` if the transaction has written nothing.
-    pub(super) fn send(
-        &mut self,
-        txn: &Txn,
-        store: &Store,
-        budget: &Budget,
-        now: Mono,
-    ) -> Result<Option<Bytes>, Error> {
+    pub(super) fn send(&mut self, txn: &Txn, store: &Store, budget: &Budget) -> Result<Option<Bytes>, Error> {
         admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };
         let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64
@@ -118,20 +117,16 @@ impl Job {
         if pieces.len() == 1 {
             return Ok(pieces.pop());
         }
-        Ok(Some(self.next_operation(Sending { rest: pieces.into_iter(), stored: Vec::new(), since: now })))
+        Ok(Some(self.next_operation(Sending { rest: pieces.into_iter(), stored: Vec::new() })))
     }
 
     /// Takes the verdict of a piece, and returns the next operation. The failure of a piece stays as the commit's verdict.
-    pub(super) fn send_more(&mut self, now: Mono) -> Option<Bytes> {
+    pub(super) fn send_more(&mut self) -> Option<Bytes> {
         let mut sending = self.sending.take()?;
         self.verdict = match self.verdict.take() {
             Some(Ok(Verdict::Done { seqno, .. })) => {
                 sending.stored.push(seqno);
                 return Some(self.next_operation(sending));
-            }
-            Some(Err(Error::Unknown { .. })) => {
-                let waited_ms = now.since(sending.since).as_millis() as u64;
-                Some(Err(Error::TimedOut { what: "the log to take a large transaction", waited_ms }))
             }
             failure => failure,
         };

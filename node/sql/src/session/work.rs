@@ -43,8 +43,8 @@ pub(crate) struct Working {
 /// The event for which a statement waits.
 pub(crate) enum WaitsFor {
     Nothing,
-    /// Waits for a block of ids for the given table. Also holds the time of the request.
-    Ids(TableId, Mono),
+    /// Waits for a block of ids for the given table.
+    Ids(TableId),
     /// Waits for the verdict on committing the statement's own transaction.
     Commit,
     /// Waits for the verdict of an operation that was proposed instead of a write-set.
@@ -149,7 +149,7 @@ impl Session {
             }
             Turn::Ids(table) => {
                 let op = local.ids.reserve(store, table);
-                order(job, working, WaitsFor::Ids(table, ctx.now.mono), op)
+                order(job, working, WaitsFor::Ids(table), op)
             }
             Turn::Order(op) => order(job, working, WaitsFor::Operation, op),
             Turn::Create(def) => order(job, working, WaitsFor::Table, Op::Create(*def).encode()),
@@ -202,7 +202,7 @@ impl Session {
             WaitsFor::RowLock(since) => {
                 return self.waited_for_row_lock(job, working, since, store, local, ctx);
             }
-            WaitsFor::Ids(table, since) => match self.reserved(job, table, since, store, local, ctx) {
+            WaitsFor::Ids(table) => match self.reserved(job, table, store, local) {
                 Ok(()) => return ControlFlow::Continue(working),
                 Err(error) => self.failed(job, working, error, store),
             },
@@ -251,10 +251,8 @@ impl Session {
         &mut self,
         job: &mut Job,
         table: TableId,
-        since: Mono,
         store: &Store,
         local: &mut Local,
-        ctx: &Context<'_>,
     ) -> Result<(), Error> {
         match job.verdict.take().expect("it was waited for") {
             Ok(Verdict::Done { first, last, .. }) => {
@@ -270,12 +268,6 @@ impl Session {
                     }
                     (error, _) => error,
                 })
-            }
-            // The outcome of the id reservation is unknown, but the statement has certainly written nothing. So report a
-            // time-out.
-            Err(Error::Unknown { .. }) => {
-                let waited_ms = ctx.now.mono.since(since).as_millis() as u64;
-                Err(Error::TimedOut { what: "a block of ids", waited_ms })
             }
             Err(error) => Err(error),
         }
@@ -358,7 +350,7 @@ impl Session {
             return self.failed(job, working, error, store);
         }
         own.allow_local_inserts(store, |seqno| local.is_own(seqno));
-        match job.send(own, store, self.vars.held.budget(), ctx.now.mono) {
+        match job.send(own, store, self.vars.held.budget()) {
             Ok(None) => self.finished(job, working, ctx, None),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
             Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {

@@ -52,6 +52,16 @@ fn prepared(before: &str) -> (Cluster, Session) {
 
 /// Sends a request, and refuses its operation with the number `refused`. Also returns the sizing of each operation.
 fn refusing(before: &str, text: &str, refused: usize) -> (Result<Reply, Error>, Vec<Sizing>) {
+    let full = Error::Sql { code: 1114, state: "HY000", message: "full".into() };
+    failing(before, text, |number| (number == refused).then(|| full.clone()))
+}
+
+/// Like `refusing`. `error_of` gives the error for the number of an operation.
+fn failing(
+    before: &str,
+    text: &str,
+    error_of: impl Fn(usize) -> Option<Error>,
+) -> (Result<Reply, Error>, Vec<Sizing>) {
     let (mut cluster, mut session) = prepared(before);
     session.start(Request::Sql { text: text.into(), multi: true }).expect("nothing is under way");
 
@@ -62,11 +72,10 @@ fn refusing(before: &str, text: &str, refused: usize) -> (Result<Reply, Error>, 
             Progress::Reply { reply, .. } => return (reply, sizings),
             other => unreachable!("nothing waits: {other:?}"),
         };
-        let is_refused = sizings.len() == refused;
+        let error = error_of(sizings.len());
         sizings.push(session.weigh(&op, &cluster.nodes[0].store).0);
 
-        let full = Error::Sql { code: 1114, state: "HY000", message: "full".into() };
-        session.resume(if is_refused { Err(full) } else { Ok(cluster.order(op)) });
+        session.resume(error.map_or_else(|| Ok(cluster.order(op)), Err));
     }
 }
 
@@ -89,6 +98,72 @@ fn a_statement_whose_operation_is_refused_gets_only_the_error() {
                 "{write}: {reply:?}"
             );
         }
+    }
+}
+
+const OPEN_TRANSACTION: &str = "BEGIN; INSERT INTO other VALUES (5)";
+
+/// Statements that commit implicitly, and then put something else into the log.
+const AFTER_COMMIT: &[&str] = &[
+    "TRUNCATE t",
+    "DROP TABLE t",
+    "ALTER TABLE t ADD more INT",
+    "RENAME TABLE t TO u",
+    "CREATE INDEX n ON t (n)",
+    "CREATE TABLE copy AS SELECT * FROM t",
+    "CREATE VIEW v AS SELECT 1",
+    "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.n = 1",
+    "DROP PROCEDURE note",
+    "CREATE DATABASE more",
+    "CREATE USER ann",
+    "LOCK TABLES t WRITE",
+    "FLUSH TABLES WITH READ LOCK",
+];
+
+#[test]
+fn no_error_after_an_implicit_commit_asks_to_repeat_the_transaction() {
+    let errors = [
+        (Error::SchemaChanged { table: "t".into() }, 1105),
+        (Error::NotPrimary { why: "it is alone".into() }, 1105),
+        (Error::Busy { what: "proposals_max", max: 1 }, 1205),
+        (Error::TimedOut { what: "a leader", waited_ms: 1 }, 1205),
+    ];
+    for (error, code) in errors {
+        // A lock is tried again after each conflict.
+        let can_fail = |text: &&&str| error.code().0 != 1213 || !text.contains("LOCK");
+        for text in AFTER_COMMIT.iter().filter(can_fail) {
+            let from = |first, text: &str| {
+                failing(OPEN_TRANSACTION, text, |number| (number >= first).then(|| error.clone()))
+                    .0
+                    .unwrap_err()
+            };
+
+            let late = from(1, text);
+            assert_eq!((late.code().0, late.retry()), (code, false), "{text}: {late}");
+            assert!(late.to_string().starts_with("the transaction is committed"), "{text}: {late}");
+
+            assert_eq!(from(0, text).code(), error.code(), "{text}");
+            assert_eq!(from(1, &format!("COMMIT; {text}")).code(), error.code(), "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_definition_outlasts_many_rivals() {
+    let lost = |number| (1..100).contains(&number).then(|| Error::SchemaChanged { table: "t".into() });
+    let (reply, operations) = failing(OPEN_TRANSACTION, "TRUNCATE t", lost);
+    assert!(reply.is_ok() && operations.len() == 101, "{reply:?}");
+}
+
+#[test]
+fn only_the_commit_itself_has_an_unknown_outcome() {
+    for text in ["INSERT INTO t (n) VALUES (3)", "SELECT GET_LOCK('a', 0)", "LOCK TABLES t WRITE"] {
+        let code_at = |lost| {
+            let (reply, _) =
+                failing("", text, |number| (number == lost).then(|| Error::Unknown { id: proposal(1) }));
+            reply.unwrap_err().code().0
+        };
+        assert_eq!([code_at(0), code_at(1)], [1205, 1180], "{text}");
     }
 }
 

@@ -40,6 +40,10 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::RefusedKeepsResult => {
             "tests::outcomes::a_statement_whose_operation_is_refused_gets_only_the_error"
         }
+        Bug::ImplicitCommitDenied => {
+            "tests::outcomes::no_error_after_an_implicit_commit_asks_to_repeat_the_transaction"
+        }
+        Bug::PreparationTakenForCommit => "tests::outcomes::only_the_commit_itself_has_an_unknown_outcome",
         Bug::UniqueNotCertified => "tests::indexes::apply_checks_unique_values_again",
         Bug::AdditionLost => "tests::add::additions_of_three_nodes_to_one_row_all_happen",
         Bug::SnapshotMovesBlindly => "tests::queues::a_snapshot_moves_on_while_what_was_read_stands",

@@ -235,9 +235,9 @@ impl Inserting {
                 } else {
                     RowWrite::update(key, found, rules)
                 };
-                // As in MySQL, a row that is replaced by an equal one counts once.
-                self.unchanged +=
-                    u64::from(insert.replace && target.triggers.is_empty() && write.found_is(&new.new));
+                // As in MySQL, a row that is replaced by an equal one counts once, unless a trigger sees its deletion.
+                let is_watched = target.triggers.iter().any(|(event, ..)| *event == super::Event::Delete);
+                self.unchanged += u64::from(insert.replace && !is_watched && write.found_is(&new.new));
                 if !insert.replace {
                     row[insert.old..][..new.new.len()].clone_from_slice(&write.old);
                     row[insert.new..][..new.new.len()].clone_from_slice(&new.new);

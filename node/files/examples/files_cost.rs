@@ -1,7 +1,7 @@
 //! Measures the cost of the file tree: CPU time per operation and query, and memory per file.
 //!
 //! This is not a benchmark of the whole system: there is one thread, no log, no network and no content.
-//! Run it with `cargo run --release -p plait-files --example cost`. The number of files can be given as an
+//! Run it with `cargo run --release -p plait-files --example files_cost`. The number of files can be given as an
 //! argument.
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
