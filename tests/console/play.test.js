@@ -237,7 +237,7 @@ testOfSite("the same 20 runs give the same frames natively and in WebAssembly", 
   const drawn = [];
   for (let seed = 1; drawn.length < 10; seed++) {
     const run = runOf({ plan: chaos("run", "--seed", String(seed), "--print-plan") });
-    if (/"kind": "cache(-register|-lock)?"/.test(run.setup.plan)) await assert.rejects(frameAt(both[1], run, 0), /sends EVAL/);
+    if (/"kind": "cache(-register|-lock|-model)?"/.test(run.setup.plan)) await assert.rejects(frameAt(both[1], run, 0), /sends EVAL/);
     else drawn.push(run);
   }
   const prints = new Set();

@@ -64,6 +64,12 @@ pub struct Commit<'a> {
     pub request: Option<RequestId>,
 }
 
+/// What ends a request early, as with MySQL's KILL.
+pub enum Kill {
+    Query,
+    Connection,
+}
+
 /// The generator and the model of one service. An error describes a violation.
 pub trait Model {
     /// SQL statements that run before the first connection. Each may be sent twice.
@@ -83,6 +89,11 @@ pub trait Model {
 
     /// Draws a connection's next request. `None` closes the connection.
     fn request(&mut self, id: RequestId, draws: &mut Draws) -> Option<Request>;
+
+    /// Draws a connection whose request is killed now, if any.
+    fn kill(&mut self, _draws: &mut Draws) -> Option<(u64, Kill)> {
+        None
+    }
 
     /// Returns whether a request waits for another client, so that no time limit applies to it.
     fn may_wait(&self, _id: RequestId) -> bool {

@@ -17,7 +17,7 @@ mod recoveries;
 mod written;
 
 pub use bad::BadPlan;
-pub use draw::{PROFILES, draw};
+pub use draw::{PROFILES, draw, draw_plain};
 
 use plait_base::Slot;
 use plait_replica::Limits;
@@ -259,7 +259,7 @@ pub struct LoadPlan {
     pub pause_us: u64,
     /// Average pause between two statements of a transaction. The actual pause is between 0 and twice this.
     pub think_us: u64,
-    /// Number of transactions, out of 1,000, that are sent as one script.
+    /// Number of transactions, out of 1,000, that are sent as one script. For `sql-model`, the share of its rarer commands.
     pub script_per_mille: u64,
     /// Number of operations, out of 1,000, that only read.
     pub read_per_mille: u64,

@@ -1,30 +1,35 @@
 //! The workload `sql-model`: arbitrary statements and transaction control on two small tables, with DDL beside them.
 //!
-//! This file checks each answer. `rows` says what a statement does, `transaction` what it may see, `session` what a
+//! This file checks each answer, and `errors` each error. `rows` says what a statement does, `transaction` what it may see, `session` what a
 //! command does to its session, and `history` checks each commit.
 
+mod command;
 mod draw;
+mod errors;
 mod history;
+mod locks;
 mod rows;
 mod session;
+#[cfg(test)]
+mod tests;
 mod text;
 mod transaction;
 
-use super::{Causes, Commit, Model, RequestId};
+use super::{Causes, Commit, Kill, Model, RequestId};
 use crate::plan::{LimitsPlan, LoadPlan, Plan};
+use command::{Command, Via};
 use draw::Generator;
 use history::{History, Pending};
+use locks::Lock;
 use plait_base::{Draws, ProposalId, Term};
 use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
-use plait_sql::Error;
-use rows::{Answer, CHECK_FAILED, DUPLICATE_KEY, Statement, TABLES};
-use session::{Command, SessionState};
+use plait_sql::{Error, Rest, StepResult};
+use rows::{Answer, Statement, TABLES, TEMPORARY};
+use session::SessionState;
 use std::collections::BTreeMap;
 use transaction::{Executed, Transaction};
 
-/// The error after which the whole transaction is rolled back.
-const DEADLOCK: u16 = 1213;
 const REQUESTS_MAX: u32 = 40;
 const CLOSE_PER_MILLE: u64 = 30;
 
@@ -37,6 +42,8 @@ pub struct SqlModel {
     /// The state and the last command of each connection.
     sessions: BTreeMap<u64, SessionState>,
     commands: BTreeMap<u64, Command>,
+    /// The request of each connection that has got only a part of its answer.
+    unfinished: BTreeMap<u64, Pending>,
     /// The commits with an unknown outcome that no client has asked about yet.
     unresolved: Vec<ProposalId>,
 }
@@ -44,12 +51,13 @@ pub struct SqlModel {
 impl SqlModel {
     pub fn new(plan: &Plan, load: &LoadPlan) -> SqlModel {
         SqlModel {
-            generator: Generator::new(plan.seed, load.keys),
+            generator: Generator::new(plan.seed, load.keys, load.script_per_mille),
             limits: plan.limits.clone(),
             history: History::new(),
             acknowledged: 0,
             sessions: BTreeMap::new(),
             commands: BTreeMap::new(),
+            unfinished: BTreeMap::new(),
             unresolved: Vec::new(),
         }
     }
@@ -62,6 +70,15 @@ impl SqlModel {
         statement: &Statement,
         answer: Answer,
     ) -> Result<(), String> {
+        if statement.table == TEMPORARY {
+            let expected = session.run_temporary(statement);
+            return if answer == expected {
+                Ok(())
+            } else {
+                Err(format!("the answer is {answer:?}, and not {expected:?}"))
+            };
+        }
+
         let has_failed = matches!(answer, Answer::Error(_));
         if pending.committed_as.is_some() {
             if has_failed || !pending.answers.contains(&answer) {
@@ -100,25 +117,38 @@ impl SqlModel {
     fn succeeded(
         &mut self,
         session: &mut SessionState,
-        pending: &Pending,
-        reply: &plait_sql::Reply,
+        pending: &mut Pending,
+        last_part: Vec<StepResult>,
+        causes: Causes,
     ) -> Result<(), String> {
         if let Some(code) = session.refusal(&pending.command) {
             return Err(format!("it succeeds, but must get error {code}"));
         }
 
+        let mut results = std::mem::take(&mut pending.earlier_parts);
+        results.extend(last_part);
+
         let has_writes = |it: &Transaction| {
             !it.final_executions(&self.history.states).iter().any(|it| it.changes_nothing())
         };
         match &pending.command {
-            Command::Run(statement, _) => {
-                self.check_answer(session, pending, statement, text::answer(&reply.results)?)?
+            Command::Run(statement, via) => {
+                if *via == Via::Call && !statement.writes() {
+                    // That is the result of the CALL itself.
+                    results.pop();
+                }
+                let answer = text::answer(&results)?;
+                if let (Via::Counting, Answer::Affected(rows), Some(value)) =
+                    (via, &answer, &mut session.variable)
+                {
+                    *value += *rows as i64;
+                }
+                self.check_answer(session, pending, statement, answer)?;
             }
-            Command::Prepare(statement) => {
-                let prepared = reply.prepared.as_ref().ok_or("the statement has got no number")?;
-                session.prepared.push((prepared.number, statement.clone()));
+            Command::GetLock(name) | Command::ReleaseLock(name) => {
+                self.check_lock(session, pending, Lock::Named(*name), &text::answer(&results)?, causes)?;
             }
-            Command::Resolve(id) => self.check_outcome(*id, &text::answer(&reply.results)?)?,
+            Command::Resolve(id) => self.check_outcome(*id, &text::answer(&results)?)?,
             Command::Truncate(_) if !pending.has_changed_definition => {
                 return Err("it is acknowledged, but has not committed".to_owned());
             }
@@ -130,14 +160,6 @@ impl SqlModel {
 
         session.follow(&pending.command, pending.oldest);
         self.acknowledged = self.acknowledged.max(pending.committed_as.unwrap_or_default());
-
-        let found = (reply.in_transaction, reply.autocommit);
-        let expected = (session.open.is_some(), session.autocommit);
-        if found != expected {
-            return Err(format!(
-                "the flags for an open transaction and for autocommit are {found:?}, and not {expected:?}"
-            ));
-        }
         Ok(())
     }
 
@@ -152,65 +174,84 @@ impl SqlModel {
         Err(format!("the answer is {answer:?}, but in the log its success is {verdict:?}"))
     }
 
-    fn failed(
+    /// Checks the answer of GET_LOCK or RELEASE_LOCK, and follows it.
+    fn check_lock(
         &self,
         session: &mut SessionState,
         pending: &Pending,
-        error: &Error,
+        lock: Lock,
+        answer: &Answer,
         causes: Causes,
     ) -> Result<(), String> {
-        let code = error.code().0;
-        if matches!(error, Error::After { .. }) {
-            return Err(format!("it gets a result, and then this error: {error}"));
-        }
-        if session.refusal(&pending.command) == Some(code) {
-            return Ok(());
-        }
-        if let (Command::Run(statement, _), DUPLICATE_KEY | CHECK_FAILED) = (&pending.command, code) {
-            return self.check_answer(session, pending, statement, Answer::Error(code));
-        }
+        let says_yes = *answer == Answer::Rows(vec![vec![Some(1)]]);
+        let held_at = session.locks.iter().position(|other| *other == lock);
+        let is_get = matches!(pending.command, Command::GetLock(_));
 
-        // The other commands may fail after their implicit commit.
-        let only_commits =
-            matches!(pending.command, Command::Run(..) | Command::Commit | Command::Autocommit(_));
-        if pending.has_changed_definition || only_commits && pending.committed_as.is_some() {
-            return Err(format!("it has committed, but is refused: {error}"));
-        }
-        let oldest = session.open.as_ref().and_then(|it| it.oldest).unwrap_or(pending.oldest);
-        if !self.has_cause(error, oldest, causes) {
-            return Err(format!("nothing explains error {code}: {error}"));
-        }
-
-        match pending.command {
-            Command::Run(..) if code == DEADLOCK => session.open = None,
-            Command::Run(..) => {}
-            Command::Commit => session.open = None,
-            _ => session.is_in_doubt = true,
+        match (is_get, says_yes, held_at) {
+            (true, true, _) if held_at.is_some() != pending.committed_as.is_some() => {
+                session.locks.push(lock)
+            }
+            (true, false, None) if self.history.holders.may_be_taken(lock) => {}
+            (false, true, Some(at)) => drop(session.locks.remove(at)),
+            (false, false, None) => {}
+            // The lock was given away while the statement ran.
+            (_, _, Some(_)) if causes.fault => session.is_in_doubt = true,
+            _ => return Err(format!("the answer is {answer:?}, and the session has {:?}", session.locks)),
         }
         Ok(())
     }
 
-    /// `oldest` is the oldest state that the transaction may have read.
-    fn has_cause(&self, error: &Error, oldest: usize, causes: Causes) -> bool {
-        match error {
-            Error::Conflict { .. } | Error::NewerRow { .. } | Error::SchemaChanged { .. } => {
-                self.history.newest() > oldest
+    /// Checks the last part of an answer.
+    fn finished(
+        &mut self,
+        session: &mut SessionState,
+        pending: &mut Pending,
+        reply: Result<plait_sql::Reply, Error>,
+        causes: Causes,
+    ) -> Result<(), String> {
+        let expects_error = matches!(pending.command, Command::Run(_, Via::BeforeError));
+        let reply = match reply {
+            Ok(_) if expects_error => return Err("the statement that must fail has succeeded".to_owned()),
+            Ok(reply) => reply,
+            Err(Error::After { done, .. }) if expects_error => {
+                return self.succeeded(session, pending, done, causes);
             }
-            // These depend on the locks and the commits of other workloads too.
-            Error::Deadlock | Error::TooOld { .. } => true,
-            Error::NotPrimary { .. } | Error::TimedOut { .. } => causes.fault,
-            Error::Busy { .. } => self.limits.proposals_max.is_some(),
-            Error::TooLarge { got, .. } => self.limits.writeset_bytes_max.is_some_and(|max| *got > max),
-            Error::Sql { code: 1038 | 1041 | 1105 | 1317, .. } => causes.low_memory,
-            Error::Sql { code: 1114, .. } => causes.low_memory || causes.low_disk,
-            _ => false,
+            Err(error) => return self.failed(session, pending, &error, causes),
+        };
+
+        self.succeeded(session, pending, reply.results, causes)?;
+        if let Command::Prepare(statement) = &pending.command {
+            let prepared = reply.prepared.ok_or("the statement has got no number")?;
+            session.prepared.push((prepared.number, statement.clone()));
         }
+
+        let found = (reply.in_transaction, reply.autocommit);
+        let expected = (session.open.is_some(), session.autocommit);
+        if found != expected {
+            return Err(format!(
+                "the flags for an open transaction and for autocommit are {found:?}, and not {expected:?}"
+            ));
+        }
+        Ok(())
     }
 }
 
 impl Model for SqlModel {
     fn set_up(&self) -> Vec<String> {
-        (0..TABLES).map(text::create_table).collect()
+        let procedure = self.generator.has_rare_commands().then(|| command::PROCEDURE.to_owned());
+        (0..TABLES).map(text::create_table).chain(procedure).collect()
+    }
+
+    fn may_wait(&self, _id: RequestId) -> bool {
+        self.generator.locks_tables()
+    }
+
+    fn kill(&mut self, draws: &mut Draws) -> Option<(u64, Kill)> {
+        let mut connections = self.history.pending.keys().map(|id| id.connection);
+        let connection =
+            connections.rfind(|it| self.sessions.contains_key(it) && self.generator.kills(draws))?;
+        self.sessions.get_mut(&connection)?.is_killed = true;
+        Some((connection, if draws.chance(200) { Kill::Connection } else { Kill::Query }))
     }
 
     fn request(&mut self, id: RequestId, draws: &mut Draws) -> Option<Request> {
@@ -221,6 +262,7 @@ impl Model for SqlModel {
         let session = self.sessions.entry(id.connection).or_default();
         let command = match self.unresolved.pop_if(|_| id.number == 1) {
             Some(commit) => Command::Resolve(commit),
+            None if self.unfinished.contains_key(&id.connection) => Command::More,
             None => self.generator.command(session, draws),
         };
         let request = command.request();
@@ -230,12 +272,18 @@ impl Model for SqlModel {
 
     fn arrived(&mut self, id: RequestId) {
         let command = self.commands.remove(&id.connection).expect("it was sent");
+        if let Some(pending) = self.unfinished.remove(&id.connection) {
+            self.history.pending.insert(id, pending);
+            return;
+        }
+
         let session = self.sessions.get_mut(&id.connection).expect("the connection is open");
         let oldest = self.acknowledged;
         session.begin_implicitly(&command);
+        session.has_called |= matches!(command, Command::Run(_, Via::Call));
 
         let uncommitted = match (&command, &mut session.open) {
-            (Command::Run(statement, _), None) => {
+            (Command::Run(statement, _), None) if statement.table != TEMPORARY => {
                 let executed =
                     Executed { statement: statement.clone(), answer: None, oldest, newest: usize::MAX };
                 Some(Transaction::new(session.mode).with(executed))
@@ -251,25 +299,35 @@ impl Model for SqlModel {
             oldest,
             uncommitted,
             committed_as: None,
+            has_committed_rows: false,
             has_changed_definition: false,
+            locks: session.locks.clone(),
+            earlier_parts: Vec::new(),
             answers: Default::default(),
         };
         self.history.pending.insert(id, pending);
     }
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
+        self.history.holders.count_answer(|connection, lock| {
+            causes.fault || self.sessions.get(&connection).is_some_and(|it| it.locks.contains(&lock))
+        });
+
         let reply = reply.clone().into_sql();
         if let Err(Error::Unknown { id: commit }) = reply {
             self.unresolved.push(commit);
             return Ok(());
         }
 
-        let pending = self.history.pending.remove(&id).expect("it has arrived");
+        let mut pending = self.history.pending.remove(&id).expect("it has arrived");
+        if let Some(part) = reply.as_ref().ok().filter(|it| it.rest != Rest::Nothing) {
+            pending.earlier_parts.extend_from_slice(&part.results);
+            self.unfinished.insert(id.connection, pending);
+            return Ok(());
+        }
+
         let mut session = self.sessions.remove(&id.connection).expect("the connection is open");
-        let found = match &reply {
-            Ok(reply) => self.succeeded(&mut session, &pending, reply),
-            Err(error) => self.failed(&mut session, &pending, error, causes),
-        };
+        let found = self.finished(&mut session, &mut pending, reply, causes);
         self.sessions.insert(id.connection, session);
         found.map_err(|why| format!("{:?}: {why}", pending.command.request()))
     }
@@ -277,6 +335,7 @@ impl Model for SqlModel {
     fn closed(&mut self, connection: u64) {
         self.sessions.remove(&connection);
         self.commands.remove(&connection);
+        self.unfinished.remove(&connection);
     }
 
     fn committed(&mut self, _term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {

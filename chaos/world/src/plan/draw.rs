@@ -59,6 +59,13 @@ const FAULTS_A_STORM: (u64, u64) = (6, 7);
 
 /// Expands a seed into a plan. Returns `None` if there is no such profile.
 pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
+    let model = super::models::of_default_profile(seed).filter(|_| profile == "swarm-std");
+    let plan = draw_plain(seed, model.unwrap_or(profile))?;
+    Some(Plan { profile: profile.to_owned(), ..plan })
+}
+
+/// Like [`draw`], but the default profile has neither generated workloads nor their tiny limits, so any workload fits it.
+pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
     let kinds = kinds(seed);
     // `KV_ROT` needs an existing checkpoint to damage, so write checkpoints more often when it is enabled.
     let often = kinds.contains(&KV_ROT);

@@ -1,4 +1,4 @@
-//! The plans with [generated workloads](crate::model). Each has a profile of its name.
+//! The plans with [generated workloads](crate::model). Each has a profile of its name, and a share of the default one.
 //!
 //! Odd seeds have tiny limits, and times in which memory or disk space is short.
 
@@ -11,6 +11,16 @@ const BUDGET_BYTES: u64 = 2 << 20;
 const CACHE_BUDGET_BYTES: u64 = 26 << 20;
 const SHORTAGES: usize = 8;
 
+/// The workload that this seed of the default profile has in place of the others. The period is odd, so both kinds of limits occur.
+pub(super) fn of_default_profile(seed: u64) -> Option<&'static str> {
+    match seed % 15 {
+        0 | 10 | 13 => Some("sql-model"),
+        9 => Some("cache-model"),
+        14 => Some("files-model"),
+        _ => None,
+    }
+}
+
 fn load(seed: u64, kind: &str, clients: u32) -> LoadPlan {
     let mut draws = Draws::new(seed, "plan.model", 0);
     // Most requests to the files are entries of the log, which cost more to simulate.
@@ -21,7 +31,7 @@ fn load(seed: u64, kind: &str, clients: u32) -> LoadPlan {
         keys: *draws.pick(&[3, 6, 10]),
         pause_us: 100_000,
         think_us: slowdown * *draws.pick(&[10_000, 25_000]),
-        script_per_mille: 0,
+        script_per_mille: *draws.pick(&[0, 150, 300, 450]),
         read_per_mille: 0,
         roam_per_mille: 500,
         isolation: None,

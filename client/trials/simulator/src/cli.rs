@@ -290,7 +290,8 @@ const THINK_US_MAX: u64 = 12_000;
 
 impl ToDraw {
     pub fn plan(&self, seed: u64) -> Plan {
-        let mut plan = plan::draw(seed, &self.profile).expect("the profile was checked");
+        let draw = if self.workload.is_some() { plan::draw_plain } else { plan::draw };
+        let mut plan = draw(seed, &self.profile).expect("the profile was checked");
         if let Some(kind) = &self.workload {
             let all: u32 = plan.loads.iter().filter(|l| l.kind != "audit").map(|l| l.clients).sum();
             let mut first = plan.loads[0].clone();

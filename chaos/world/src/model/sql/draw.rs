@@ -1,12 +1,16 @@
 //! Draws the commands of SQL clients. Each seed leaves some kinds out, and makes others frequent.
 
+mod rare;
+
+use super::command::{Command, Via};
 use super::rows::{
     Access, Filter, ID, INDEXED, OnDuplicate, Order, PADDING, Row, Statement, TABLES, UNIQUE, VALUE,
     VALUE_LIMIT, Verb,
 };
-use super::session::{Command, SessionState};
+use super::session::SessionState;
 use plait_base::Draws;
 use plait_sql::Isolation;
+use rare::RareKind;
 
 const LEVELS: [Isolation; 3] = [Isolation::ReadCommitted, Isolation::RepeatableRead, Isolation::Serializable];
 const ON_DUPLICATE: [OnDuplicate; 4] =
@@ -53,6 +57,9 @@ pub struct Generator {
     verbs: Vec<VerbKind>,
     keys: u64,
     second_table_per_mille: u64,
+    rare_kinds: Vec<RareKind>,
+    rare_per_mille: u64,
+    kill_per_mille: u64,
 }
 
 /// Multiplies the weights at random. The first two kinds are never left out.
@@ -66,7 +73,7 @@ fn swarm<T: Copy>(usual: &[(T, usize)], draws: &mut Draws) -> Vec<T> {
 }
 
 impl Generator {
-    pub fn new(seed: u64, keys: u32) -> Generator {
+    pub fn new(seed: u64, keys: u32, rare_per_mille: u64) -> Generator {
         let draws = &mut Draws::new(seed, "model.sql", 0);
         let kinds = [
             (Kind::Run, 50),
@@ -96,22 +103,41 @@ impl Generator {
             verbs: swarm(&verbs, draws),
             keys: keys.max(1).into(),
             second_table_per_mille: *draws.pick(&[50, 500]),
+            rare_kinds: swarm(&rare::WEIGHTS, draws),
+            rare_per_mille,
+            kill_per_mille: rare_per_mille / 100 * *draws.pick(&[0, 10, 30]),
         }
+    }
+
+    pub fn has_rare_commands(&self) -> bool {
+        self.rare_per_mille > 0
+    }
+
+    pub fn locks_tables(&self) -> bool {
+        self.has_rare_commands() && self.rare_kinds.contains(&RareKind::TableLock)
+    }
+
+    /// Draws whether a request that is under way is killed now.
+    pub fn kills(&self, draws: &mut Draws) -> bool {
+        self.kill_per_mille > 0 && draws.chance(self.kill_per_mille)
     }
 
     pub fn command(&self, session: &SessionState, draws: &mut Draws) -> Command {
         let begin = Command::Begin { is_read_only: draws.chance(50), takes_snapshot: draws.chance(100) };
         if session.is_in_doubt {
-            return Command::Reset;
+            return Command::Reset(0);
         }
         if session.next_isolation.is_some() {
             return begin;
+        }
+        if self.has_rare_commands() && draws.chance(self.rare_per_mille) {
+            return self.rare_command(session, draws);
         }
 
         let is_open = session.open.is_some();
         let savepoint = u64::from(draws.chance(200));
         match draws.pick(&self.kinds) {
-            Kind::Run => Command::Run(self.statement(draws), None),
+            Kind::Run => Command::Run(self.statement(draws), Via::Text),
             Kind::Transaction if draws.chance(if is_open { 150 } else { 950 }) => begin,
             Kind::Transaction => Command::Commit,
             Kind::Prepared if session.prepared.is_empty() || draws.chance(200) => {
@@ -119,7 +145,7 @@ impl Generator {
             }
             Kind::Prepared => {
                 let (number, statement) = draws.pick(&session.prepared);
-                Command::Run(statement.clone(), Some(*number))
+                Command::Run(statement.clone(), Via::Prepared(*number))
             }
             Kind::Rollback => Command::Rollback,
             Kind::Savepoint if draws.chance(450) => Command::Savepoint(savepoint),
@@ -129,7 +155,7 @@ impl Generator {
             Kind::Isolation if !is_open && draws.chance(300) => Command::SnapshotIsolation(draws.chance(200)),
             Kind::Isolation if draws.chance(300) => Command::NextIsolation(*draws.pick(&LEVELS)),
             Kind::Isolation => Command::SessionIsolation(*draws.pick(&LEVELS)),
-            Kind::Reset => Command::Reset,
+            Kind::Reset => Command::Reset(0),
             Kind::Define if draws.chance(150) => Command::Truncate(draws.below(TABLES as u64) as usize),
             Kind::Define => Command::Alter(draws.below(TABLES as u64) as usize, draws.pick::<&str>(&ALTERS)),
         }

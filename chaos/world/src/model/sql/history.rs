@@ -1,14 +1,15 @@
 //! The committed states of the model's tables, and the requests that may still add one.
 
-use super::rows::{Answer, Rows};
-use super::session::Command;
-use super::text::stored_rows;
+use super::command::Command;
+use super::locks::{Holders, Lock};
+use super::rows::{Answer, Rows, TABLES};
+use super::text::{stored_name, stored_rows};
 use super::transaction::Transaction;
 use crate::model::{Commit, RequestId};
-use plait_base::{ProposalId, Slot};
+use plait_base::{ProposalId, Seqno};
 use plait_replica::reference::RoomVerdict;
-use plait_sql::Local;
-use plait_store::{Op, Store, Verdict};
+use plait_sql::StepResult;
+use plait_store::{Op, Store, TableId, Verdict, named};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A request that has reached a node, and has no definite answer yet.
@@ -20,7 +21,12 @@ pub struct Pending {
     pub uncommitted: Option<Transaction>,
     /// The state that its last operation has made; `None` if it has changed nothing.
     pub committed_as: Option<usize>,
+    pub has_committed_rows: bool,
     pub has_changed_definition: bool,
+    /// The locks that its client believes that it has.
+    pub locks: Vec<Lock>,
+    /// The results that its client has got so far, if the answer comes in parts.
+    pub earlier_parts: Vec<StepResult>,
     /// The answers of its last statement that fit its commit.
     pub answers: BTreeSet<Answer>,
 }
@@ -32,9 +38,16 @@ pub struct History {
     /// The empty tables, and then the state after each entry with an operation on them.
     pub states: Vec<Rows>,
     pub pending: BTreeMap<RequestId, Pending>,
-    /// For each operation in the log: true if it was done, and false if it was refused.
+    /// For each operation in the log: true if it was done, and false if it was refused or has only prepared a commit.
     pub verdicts: BTreeMap<ProposalId, bool>,
-    reader: Local,
+    pub holders: Holders,
+    /// The tables that each piece writes.
+    pieces: BTreeMap<Seqno, Vec<TableId>>,
+}
+
+fn is_preparation(op: &Op) -> bool {
+    matches!(op, Op::Piece(_) | Op::Reserve { .. })
+        || matches!(op, Op::Create(def) if def.name == named::TABLE)
 }
 
 impl History {
@@ -43,7 +56,8 @@ impl History {
             states: vec![Rows::new()],
             pending: BTreeMap::new(),
             verdicts: BTreeMap::new(),
-            reader: Local::new(Slot::ALL[0]),
+            holders: Holders::default(),
+            pieces: BTreeMap::new(),
         }
     }
 
@@ -58,19 +72,22 @@ impl History {
             let (Some(id), RoomVerdict::Store(verdict)) = (commit.request, &commit.op.verdict) else {
                 continue;
             };
-            let is_done = matches!(verdict, Verdict::Done { .. });
-            self.verdicts.insert(commit.op.id, is_done);
-
             let op = Op::decode(&commit.op.op).map_err(|why| why.to_string())?;
-            if is_done && !matches!(op, Op::Piece(_) | Op::Reserve { .. }) {
+            if let (Op::Piece(_), Verdict::Done { seqno, .. }) = (&op, verdict) {
+                self.pieces.insert(*seqno, self.written_tables(&op));
+            }
+
+            let is_done = matches!(verdict, Verdict::Done { .. }) && !is_preparation(&op);
+            self.verdicts.insert(commit.op.id, is_done);
+            if is_done {
                 let before = candidates
                     .unwrap_or_else(|| BTreeSet::from([(self.states[self.newest()].clone(), Vec::new())]));
-                candidates = Some(self.apply(id, &op, before).map_err(|why| format!("{id} {why}"))?);
+                candidates = Some(self.apply(id, &op, store, before).map_err(|why| format!("{id} {why}"))?);
             }
         }
         let Some(candidates) = candidates else { return Ok(()) };
 
-        let stored = stored_rows(store, &mut self.reader)?;
+        let stored = stored_rows(store).map_err(|why| format!("the tables can't be read: {why}"))?;
         if candidates.iter().all(|(rows, _)| *rows != stored) {
             let (rows, answers) = candidates.first().expect("each commit was possible");
             let differing: BTreeSet<_> =
@@ -92,16 +109,41 @@ impl History {
         Ok(())
     }
 
+    fn written_tables(&self, op: &Op) -> Vec<TableId> {
+        match op {
+            Op::WriteSet(set) => set.rows.iter().map(|row| set.tables[row.table].0).collect(),
+            Op::Add(add) => vec![add.table],
+            Op::Piece(bytes) => Op::decode(bytes).map(|op| self.written_tables(&op)).unwrap_or_default(),
+            Op::Assemble(seqnos) => {
+                seqnos.iter().filter_map(|it| self.pieces.get(it)).flatten().copied().collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
     fn apply(
         &mut self,
         id: RequestId,
         op: &Op,
+        store: &Store,
         before: BTreeSet<Candidate>,
     ) -> Result<BTreeSet<Candidate>, String> {
+        let names: Vec<&str> =
+            self.written_tables(op).into_iter().filter_map(|it| store.name_of(it)).collect();
         let pending = self.pending.get_mut(&id).ok_or("commits after it has got a definite answer")?;
         pending.committed_as = Some(self.states.len());
 
-        let transaction = if matches!(op, Op::WriteSet(_) | Op::Add(_) | Op::Assemble(_)) {
+        let transaction = if names.contains(&named::TABLE) {
+            match pending.command {
+                Command::GetLock(name) => self.holders.take(Lock::Named(name), id.connection),
+                Command::LockTable(table) => self.holders.take(Lock::Table(table), id.connection),
+                _ => {}
+            }
+            None
+        } else if matches!(op, Op::WriteSet(_) | Op::Add(_) | Op::Assemble(_)) {
+            let tables: Vec<usize> = (0..TABLES).filter(|it| names.contains(&&*stored_name(*it))).collect();
+            self.holders.commit(id.connection, &pending.locks, &tables)?;
+            pending.has_committed_rows = true;
             Some(pending.uncommitted.take().ok_or("commits rows, but has no transaction to commit")?)
         } else {
             pending.has_changed_definition = true;

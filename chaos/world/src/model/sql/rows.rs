@@ -10,6 +10,8 @@ pub const VALUE: usize = 3;
 pub const PADDING: usize = 4;
 
 pub const TABLES: usize = 2;
+/// The number of a session's temporary table.
+pub const TEMPORARY: usize = TABLES;
 /// A CHECK keeps [`VALUE`] below this, so that an UPDATE can fail after some of its rows.
 pub const VALUE_LIMIT: i64 = 1000;
 pub const DUPLICATE_KEY: u16 = 1062;

@@ -1,87 +1,14 @@
-//! The state of a session as its client knows it, and the commands that change it.
+//! The state of a session as its client knows it, and what each command does to it.
 
-use super::rows::Statement;
-use super::text::{SqlWriter, sql, table};
-use super::transaction::{Mode, Transaction};
-use plait_base::ProposalId;
-use plait_sql::{Client, Isolation, Request};
+use super::command::Command;
+use super::locks::Lock;
+use super::rows::{Answer, Rows, Statement};
+use super::transaction::{Mode, Savepoint, Transaction};
+use plait_sql::Isolation;
 
+const UNKNOWN_STATEMENT: u16 = 1243;
 const READ_ONLY: u16 = 1792;
 const NO_SAVEPOINT: u16 = 1305;
-
-#[derive(Debug, Clone)]
-pub enum Command {
-    /// Runs a statement as text, or by its number as a prepared one.
-    Run(Statement, Option<u32>),
-    Prepare(Statement),
-    Begin {
-        is_read_only: bool,
-        takes_snapshot: bool,
-    },
-    Commit,
-    Rollback,
-    Savepoint(u64),
-    RollbackTo(u64),
-    Release(u64),
-    Autocommit(bool),
-    SessionIsolation(Isolation),
-    NextIsolation(Isolation),
-    SnapshotIsolation(bool),
-    /// MySQL's COM_RESET_CONNECTION.
-    Reset,
-    /// Changes a table's definition, and keeps its rows.
-    Alter(usize, &'static str),
-    Truncate(usize),
-    /// Asks for the outcome of a commit that was reported as unknown.
-    Resolve(ProposalId),
-}
-
-fn level(isolation: Isolation) -> &'static str {
-    match isolation {
-        Isolation::ReadCommitted => "READ COMMITTED",
-        Isolation::RepeatableRead => "REPEATABLE READ",
-        Isolation::Serializable => "SERIALIZABLE",
-    }
-}
-
-impl Command {
-    pub fn request(&self) -> Request {
-        let mut prepared = SqlWriter { params: Some(Vec::new()) };
-        match self {
-            Command::Run(statement, None) => sql(SqlWriter { params: None }.statement(statement)),
-            Command::Run(statement, Some(number)) => {
-                prepared.statement(statement);
-                Request::Execute { number: *number, params: prepared.params.unwrap_or_default() }
-            }
-            Command::Prepare(statement) => Request::Prepare(prepared.statement(statement)),
-            Command::Begin { is_read_only, takes_snapshot } => sql(match (is_read_only, takes_snapshot) {
-                (false, false) => "BEGIN",
-                (true, false) => "START TRANSACTION READ ONLY",
-                (false, true) => "START TRANSACTION WITH CONSISTENT SNAPSHOT",
-                (true, true) => "START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY",
-            }),
-            Command::Commit => sql("COMMIT"),
-            Command::Rollback => sql("ROLLBACK"),
-            Command::Savepoint(name) => sql(format!("SAVEPOINT s{name}")),
-            Command::RollbackTo(name) => sql(format!("ROLLBACK TO s{name}")),
-            Command::Release(name) => sql(format!("RELEASE SAVEPOINT s{name}")),
-            Command::Autocommit(is_on) => sql(format!("SET autocommit = {}", u8::from(*is_on))),
-            Command::SessionIsolation(it) => {
-                sql(format!("SET SESSION TRANSACTION ISOLATION LEVEL {}", level(*it)))
-            }
-            Command::NextIsolation(it) => sql(format!("SET TRANSACTION ISOLATION LEVEL {}", level(*it))),
-            Command::SnapshotIsolation(is_on) => {
-                sql(format!("SET innodb_snapshot_isolation = {}", u8::from(*is_on)))
-            }
-            Command::Reset => Request::Attach(Box::new(Client { keeps_database: true, ..Client::default() })),
-            Command::Alter(number, change) => sql(format!("ALTER TABLE {} {change}", table(*number))),
-            Command::Truncate(number) => sql(format!("TRUNCATE {}", table(*number))),
-            Command::Resolve(id) => {
-                sql(format!("SELECT FIELD(WSREP_TRX_STATUS('{id}'), 'committed', 'rolled back')"))
-            }
-        }
-    }
-}
 
 #[derive(Debug)]
 pub struct SessionState {
@@ -90,6 +17,17 @@ pub struct SessionState {
     pub next_isolation: Option<Isolation>,
     pub open: Option<Transaction>,
     pub prepared: Vec<(u32, Statement)>,
+    /// The user variable, with 0 for NULL; `None` after a failed statement has changed it.
+    pub variable: Option<i64>,
+    /// The committed rows of the temporary table, if there is one.
+    pub temporary: Option<Rows>,
+    /// Each lock stands here as often as it was taken.
+    pub locks: Vec<Lock>,
+    is_locked_for_reading: bool,
+    /// True once the procedure may have prepared a statement, whose number the client does not know.
+    pub has_called: bool,
+    /// True once a KILL QUERY was sent for this session. It can arrive late.
+    pub is_killed: bool,
     /// True after an error that leaves open how much of a command was done. The client then resets its connection.
     pub is_in_doubt: bool,
 }
@@ -106,6 +44,12 @@ impl Default for SessionState {
             next_isolation: None,
             open: None,
             prepared: Vec::new(),
+            variable: Some(0),
+            temporary: None,
+            locks: Vec::new(),
+            is_locked_for_reading: false,
+            has_called: false,
+            is_killed: false,
             is_in_doubt: false,
         }
     }
@@ -116,9 +60,31 @@ impl SessionState {
     pub fn is_committed_by(&self, command: &Command) -> bool {
         match command {
             Command::Begin { .. } | Command::Commit | Command::Alter(..) | Command::Truncate(_) => true,
+            Command::Committing(_) | Command::LockTable(_) | Command::LockForReading => true,
+            Command::UnlockTables => self.has_locked_tables(),
             Command::Autocommit(is_on) => *is_on && !self.autocommit,
             _ => false,
         }
+    }
+
+    pub fn has_locked_tables(&self) -> bool {
+        self.is_locked_for_reading || self.locks.iter().any(|lock| matches!(lock, Lock::Table(_)))
+    }
+
+    /// Runs a statement on the temporary table.
+    pub fn run_temporary(&mut self, statement: &Statement) -> Answer {
+        let committed = self.temporary.as_mut().expect("the table exists");
+        let rows = match &mut self.open {
+            Some(open) => open.temporary.get_or_insert_with(|| committed.clone()),
+            None => committed,
+        };
+
+        let (answer, written) = statement.run(rows);
+        for (key, row) in written {
+            rows.remove(&key);
+            rows.extend(row.map(|row| (key, row)));
+        }
+        answer
     }
 
     /// Begins a transaction if autocommit is off and the command needs one.
@@ -133,14 +99,16 @@ impl SessionState {
     }
 
     fn savepoint(&self, name: u64) -> Option<usize> {
-        self.open.as_ref()?.savepoints.iter().position(|(other, _)| *other == name)
+        self.open.as_ref()?.savepoints.iter().position(|it| it.name == name)
     }
 
     /// The error that the command must get in this state, whatever the rows are.
     pub fn refusal(&self, command: &Command) -> Option<u16> {
-        let is_read_only = self.open.as_ref().is_some_and(|it| it.mode.is_read_only);
+        let is_read_only = self.open.as_ref().map_or(self.mode, |it| it.mode).is_read_only;
         match command {
             Command::Run(statement, _) if is_read_only && statement.writes() => Some(READ_ONLY),
+            Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
+            Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),
             Command::RollbackTo(name) | Command::Release(name) if self.savepoint(*name).is_none() => {
                 Some(NO_SAVEPOINT)
             }
@@ -151,25 +119,38 @@ impl SessionState {
     /// Follows a command that has succeeded. `oldest` is the newest state that was acknowledged at its arrival.
     pub fn follow(&mut self, command: &Command, oldest: usize) {
         if self.is_committed_by(command) {
-            self.open = None;
+            self.temporary = self.open.take().and_then(|it| it.temporary).or(self.temporary.take());
+        }
+        if matches!(
+            command,
+            Command::Begin { .. } | Command::LockTable(_) | Command::LockForReading | Command::UnlockTables
+        ) {
+            self.locks.retain(|lock| matches!(lock, Lock::Named(_)));
+            self.is_locked_for_reading = false;
         }
 
         match *command {
             Command::Begin { is_read_only, takes_snapshot } => {
                 let isolation = self.next_isolation.take().unwrap_or(self.mode.isolation);
+                let is_read_only = is_read_only || self.mode.is_read_only;
                 let begun = self.open.insert(Transaction::new(Mode { isolation, is_read_only, ..self.mode }));
                 begun.oldest = takes_snapshot.then_some(oldest);
             }
             Command::Commit | Command::Rollback => self.open = None,
             Command::Savepoint(name) => {
                 if let Some(open) = &mut self.open {
-                    open.savepoints.retain(|(other, _)| *other != name);
-                    open.savepoints.push((name, open.statements.len()));
+                    open.savepoints.retain(|it| it.name != name);
+                    open.savepoints.push(Savepoint {
+                        name,
+                        statements: open.statements.len(),
+                        temporary: open.temporary.clone(),
+                    });
                 }
             }
             Command::RollbackTo(name) => {
                 let (at, open) = self.savepoint(name).zip(self.open.as_mut()).expect("it was not refused");
-                open.statements.truncate(open.savepoints[at].1);
+                open.statements.truncate(open.savepoints[at].statements);
+                open.temporary.clone_from(&open.savepoints[at].temporary);
                 open.savepoints.truncate(at + 1);
             }
             Command::Release(name) => {
@@ -180,8 +161,34 @@ impl SessionState {
             Command::SessionIsolation(isolation) => self.mode.isolation = isolation,
             Command::NextIsolation(isolation) => self.next_isolation = Some(isolation),
             Command::SnapshotIsolation(is_on) => self.mode.is_snapshot_isolated = is_on,
-            Command::Reset => *self = SessionState::default(),
+            Command::SessionReadOnly(is_on) => self.mode.is_read_only = is_on,
+            Command::Assign(value) => self.variable = Some(value),
+            Command::ClosePrepared(number) => self.prepared.retain(|(other, _)| *other != number),
+            Command::CreateTemporary => self.temporary = Some(Rows::new()),
+            Command::DropTemporary => {
+                self.temporary = None;
+                if let Some(open) = &mut self.open {
+                    open.temporary = None;
+                    open.savepoints.iter_mut().for_each(|it| it.temporary = None);
+                }
+            }
+            Command::LockTable(table) => self.locks.push(Lock::Table(table)),
+            Command::LockForReading => {
+                let mode = Mode { isolation: Isolation::RepeatableRead, ..self.mode };
+                self.open = Some(Transaction { oldest: Some(oldest), ..Transaction::new(mode) });
+                self.is_locked_for_reading = true;
+            }
+            Command::Reset(_) => {
+                *self = SessionState { is_killed: self.is_killed, ..SessionState::default() }
+            }
             Command::Run(..)
+            | Command::More
+            | Command::ExecuteUnknown(_)
+            | Command::Committing(_)
+            | Command::Neutral(_)
+            | Command::GetLock(_)
+            | Command::ReleaseLock(_)
+            | Command::UnlockTables
             | Command::Prepare(_)
             | Command::Alter(..)
             | Command::Truncate(_)

@@ -1,22 +1,29 @@
 //! Writes the model's statements as SQL, and reads the answers.
 
+use super::command::Via;
 use super::rows::{
-    Access, Answer, Filter, OnDuplicate, Order, PADDING, Row, Rows, Statement, TABLES, VALUE_LIMIT, Verb,
+    Access, Answer, Filter, ID, OnDuplicate, Order, PADDING, Row, Rows, Statement, TABLES, TEMPORARY,
+    VALUE_LIMIT, Verb,
 };
-use plait_base::{Mono, Now, Slot, Wall};
-use plait_sql::{Context, Local, Param, Progress, Request, Session, StepResult, Value};
-use plait_store::Store;
+use plait_sql::{Change, Param, Request, Step, StepResult, Value};
+use plait_store::{Error, Isolation, Scan, Store, Txn, row};
+use std::ops::ControlFlow;
 
 const COLUMNS: [&str; 5] = ["id", "u", "k", "v", "pad"];
 const SELECTED: &str = "t.id, t.u, t.k, t.v, LENGTH(t.pad)";
 
+pub fn stored_name(number: usize) -> String {
+    format!("model{number}")
+}
+
 pub fn table(number: usize) -> String {
-    format!("shop.model{number}")
+    format!("shop.{}", stored_name(number))
 }
 
 pub fn create_table(number: usize) -> String {
+    let kind = if number == TEMPORARY { "TEMPORARY TABLE" } else { "TABLE IF NOT EXISTS" };
     format!(
-        "CREATE TABLE IF NOT EXISTS {} (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT CHECK (v < {VALUE_LIMIT}), pad TEXT, KEY k (k))",
+        "CREATE {kind} {} (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT CHECK (v < {VALUE_LIMIT}), pad TEXT, KEY k (k))",
         table(number)
     )
 }
@@ -27,18 +34,25 @@ pub fn sql(text: impl Into<String>) -> Request {
 
 /// Writes one statement.
 pub struct SqlWriter {
-    /// The values of its placeholders. If this is `None`, the values go into the text.
-    pub params: Option<Vec<Param>>,
+    via: Via,
+    /// The values of its placeholders.
+    pub params: Vec<Param>,
 }
 
 impl SqlWriter {
+    pub fn new(via: Via) -> SqlWriter {
+        SqlWriter { via, params: Vec::new() }
+    }
+
     fn value(&mut self, column: usize, value: Option<i64>) -> String {
-        let text = match &mut self.params {
-            Some(params) => {
-                params.push(value.map_or(Param::Null, Param::Int));
+        let text = match (self.via, value) {
+            (Via::Prepared(_), _) => {
+                self.params.push(value.map_or(Param::Null, Param::Int));
                 "?".to_owned()
             }
-            None => value.map_or("NULL".to_owned(), |n| n.to_string()),
+            (_, None) => "NULL".to_owned(),
+            (Via::Variable(now), Some(n)) => format!("CAST(IFNULL(@v, 0) + {} AS SIGNED)", n - now),
+            (_, Some(n)) => n.to_string(),
         };
         if column == PADDING { format!("REPEAT('x', {text})") } else { text }
     }
@@ -106,6 +120,9 @@ impl SqlWriter {
             Verb::Set(column, value) => {
                 format!("UPDATE {name} SET {} = {}", COLUMNS[*column], self.value(*column, *value))
             }
+            Verb::Add(column, n) if self.via == Via::Counting => {
+                format!("UPDATE {name} SET {0} = {0} + {n} + 0 * (@v := IFNULL(@v, 0) + 1)", COLUMNS[*column])
+            }
             Verb::Add(column, n) => {
                 format!("UPDATE {name} SET {0} = {0} + {1}", COLUMNS[*column], self.value(*column, Some(*n)))
             }
@@ -125,43 +142,64 @@ fn insert(table: &str, how: OnDuplicate, source: &str) -> String {
     }
 }
 
-/// Reads the one result of a statement.
+/// The step that does the same as a statement, if there is one.
+pub fn step(statement: &Statement) -> Option<Step> {
+    let Filter::Equal(ID, id) = statement.filter else { return None };
+    let (table, key) = (stored_name(statement.table), vec![Value::Int(id)]);
+    let (column, change) = match statement.verb {
+        Verb::Delete => return Some(Step::Delete { table, key }),
+        Verb::Add(column, n) => (column, Change::Add(n)),
+        Verb::Set(column, value) if column != PADDING => {
+            (column, Change::To(value.map_or(Value::Null, Value::Int)))
+        }
+        _ => return None,
+    };
+    Some(Step::Update { table, key, set: vec![(COLUMNS[column].to_owned(), change)] })
+}
+
+/// Reads the one result of a statement. Rows may have come in several parts.
 pub fn answer(results: &[StepResult]) -> Result<Answer, String> {
     let cell = |value: &Value| match value {
         Value::Null => Ok(None),
         Value::Int(n) => Ok(Some(*n)),
         other => Err(format!("{other:?} is no integer")),
     };
-    match results {
-        [StepResult::Done(done)] => Ok(Answer::Affected(done.affected)),
-        [StepResult::Rows(found)] => {
+    let parts = results.iter().map(|result| match result {
+        StepResult::Rows(found) => Some(found.rows.values()),
+        StepResult::Done(_) => None,
+    });
+
+    match (results, parts.collect::<Option<Vec<_>>>()) {
+        ([StepResult::Done(done)], _) => Ok(Answer::Affected(done.affected)),
+        ([_, ..], Some(parts)) => {
             let rows: Result<_, _> =
-                found.rows.values().iter().map(|row| row.iter().map(cell).collect()).collect();
+                parts.iter().flatten().map(|row| row.iter().map(cell).collect()).collect();
             rows.map(Answer::Rows)
         }
         _ => Err(format!("one statement has {} results", results.len())),
     }
 }
 
-/// Reads all rows of the model's tables.
-pub fn stored_rows(store: &Store, local: &mut Local) -> Result<Rows, String> {
-    let context = Context::alone(Now { mono: Mono(0), wall: Wall(0) });
-    let mut session = Session::new(Slot::ALL[0]);
+/// Reads all rows of the model's tables. A session would wait for their locks.
+pub fn stored_rows(store: &Store) -> Result<Rows, Error> {
+    let mut txn = Txn::new(Isolation::ReadCommitted);
+    txn.statement(store, &Ok(()), &Ok(()))?;
     let mut stored = Rows::new();
 
     for number in 0..TABLES {
-        session
-            .start(sql(format!("SELECT {SELECTED} FROM {} t", table(number))))
-            .expect("the session is idle");
-        let found = match session.run(store, local, &context, &mut { u32::MAX }) {
-            Progress::Reply { reply: Ok(reply), .. } => answer(&reply.results)?,
-            other => return Err(format!("{} can't be read: {other:?}", table(number))),
-        };
+        let info = txn.table(store, &stored_name(number))?;
+        let positions = COLUMNS.map(|name| info.column(name).expect("no ALTER drops it"));
+        let mut scan = Scan::new(info, Vec::new(), None, false);
 
-        let Answer::Rows(rows) = found else { unreachable!("a SELECT returns rows") };
-        stored.extend(
-            rows.into_iter().map(|row| ((number, row[0]), row.try_into().expect("it has all columns"))),
-        );
+        txn.walk(store, &mut scan, &mut { u32::MAX }, &mut |_, bytes| {
+            let cells: Row = positions.map(|at| match row::cell(bytes, at) {
+                Value::Int(n) => Some(n),
+                Value::Text(padding) => Some(padding.len() as i64),
+                _ => None,
+            });
+            stored.insert((number, cells[ID]), cells);
+            ControlFlow::Continue(())
+        })?;
     }
     Ok(stored)
 }

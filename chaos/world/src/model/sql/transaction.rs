@@ -34,8 +34,17 @@ pub struct Transaction {
     pub oldest: Option<usize>,
     /// Its statements, without those that have failed or were rolled back.
     pub statements: Vec<Executed>,
-    /// The name of each savepoint, and the number of statements before it.
-    pub savepoints: Vec<(u64, usize)>,
+    /// The rows of the temporary table, once the transaction has used it.
+    pub temporary: Option<Rows>,
+    pub savepoints: Vec<Savepoint>,
+}
+
+#[derive(Debug, Clone)]
+pub struct Savepoint {
+    pub name: u64,
+    /// The number of statements before it.
+    pub statements: usize,
+    pub temporary: Option<Rows>,
 }
 
 /// One way in which a transaction may have run.
@@ -116,7 +125,7 @@ fn certified(statement: &Statement, answer: &Answer, isolation: Isolation) -> Op
 
 impl Transaction {
     pub fn new(mode: Mode) -> Transaction {
-        Transaction { mode, oldest: None, statements: Vec::new(), savepoints: Vec::new() }
+        Transaction { mode, oldest: None, statements: Vec::new(), temporary: None, savepoints: Vec::new() }
     }
 
     /// Returns a copy that has one more statement.

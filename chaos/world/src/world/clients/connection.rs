@@ -3,19 +3,21 @@
 //! The invariant `cause`: a node says that it can't serve, or that an outcome is unknown, only during a fault or the
 //! recovery from one.
 
-use crate::model::{Causes, Model, RequestId};
+use crate::model::{Causes, Kill, Model, RequestId};
 use crate::plan::FaultKind;
 use crate::world::process::brief;
 use crate::world::story::Level;
 use crate::world::{CALM_AFTER_NS, MS, World};
 use plait_base::Outcome;
-use plait_replica::Reply;
+use plait_replica::{Input, Reply};
 use plait_sql::Error;
 
 /// Returns the error in a reply if only a fault can justify it.
 fn outage(reply: &Reply) -> Option<Error> {
     let error = match reply {
         Reply::Refused(refusal) => refusal.clone().into(),
+        // The model of SQL knows more causes of a time-out.
+        Reply::Store(Err(Error::TimedOut { .. })) => return None,
         Reply::Store(Err(error)) => error.clone(),
         _ => return None,
     };
@@ -55,6 +57,26 @@ impl World {
         if let Some((observer, ticket)) = self.observer.as_mut().zip(ticket) {
             observer.requests.insert(ticket, (load, id));
         }
+        self.draw_kill(c);
+    }
+
+    /// Now and then lets a client kill the request of another one.
+    fn draw_kill(&mut self, killer: usize) -> Option<()> {
+        let client = &mut self.clients[killer];
+        let (connection, kill) = self.loads[client.load].model()?.kill(&mut client.draws)?;
+        let (victim, slot) = self.clients.iter().enumerate().find_map(|(c, client)| {
+            let running = client.running.as_ref().filter(|it| it.at.op == connection && it.arrived)?;
+            Some((c, running.at.slot))
+        })?;
+
+        match kill {
+            Kill::Query => self.input(slot, Input::Interrupt { session: self.clients[victim].session?.0 }),
+            Kill::Connection => {
+                self.leave_session(victim);
+                self.broken(victim);
+            }
+        }
+        Some(())
     }
 
     pub(super) fn connection_replied(&mut self, c: usize, reply: &Reply) {
