@@ -53,9 +53,9 @@ struct Record {
     header: [u8; HEADER_BYTES],
 }
 
-/// The records in one write to the log.
-fn records(bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
-    let mut at = 0;
+/// The records in one write to the log, at `offset` of its file. It may begin with the padding of a large record.
+fn records(offset: u64, bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
+    let mut at = (offset.next_multiple_of(8) - offset) as usize;
     std::iter::from_fn(move || {
         loop {
             let header: [u8; HEADER_BYTES] =
@@ -76,8 +76,8 @@ fn records(bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
 
 /// True if the operation writes only a *mark*: a log record which proves that earlier records were on disk.
 pub fn is_mark(op: &Op) -> bool {
-    let Op::Write { file: File::Segment(_), bytes, .. } = op else { return false };
-    let mut records = records(bytes);
+    let Op::Write { file: File::Segment(_), at, bytes } = op else { return false };
+    let mut records = records(*at, bytes);
     records.next().is_some_and(|record| record.kind == MARK) && records.next().is_none()
 }
 
@@ -85,8 +85,8 @@ impl Acks {
     /// Records that the disk operation `op` is durable on node `slot`.
     pub fn durable(&mut self, slot: Slot, op: &Op) {
         let log = &mut self.disks[slot.at()];
-        let Op::Write { file: File::Segment(_), bytes, .. } = op else { return };
-        for record in records(bytes) {
+        let Op::Write { file: File::Segment(_), at, bytes } = op else { return };
+        for record in records(*at, bytes) {
             match record.kind {
                 ENTRY if log.entries.get(&record.index) != Some(&record) => {
                     log.entries.split_off(&record.index);

@@ -119,8 +119,13 @@ impl Plan {
                 return Err(BadPlan::in_entry("faults", at, why));
             }
         }
+        let writers = self.loads.iter().filter(|load| load.kind != "audit").count();
         for (at, load) in self.loads.iter().enumerate() {
             load.check().map_err(|why| BadPlan::in_entry("loads", at, &why))?;
+            if writers > 1 && crate::model::NAMES.contains(&load.kind.as_str()) {
+                let why = format!("`{}` must know each write; remove the other loads", load.kind);
+                return Err(BadPlan::in_entry("loads", at, &why));
+            }
         }
         for (at, op) in self.ops.iter().flatten().enumerate() {
             op.check(self).map_err(|why| BadPlan::in_entry("ops", at, &why))?;

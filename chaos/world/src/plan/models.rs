@@ -23,14 +23,13 @@ pub(super) fn of_default_profile(seed: u64) -> Option<&'static str> {
 
 fn load(seed: u64, kind: &str, clients: u32) -> LoadPlan {
     let mut draws = Draws::new(seed, "plan.model", 0);
-    // Most requests to the files are entries of the log, which cost more to simulate.
-    let slowdown = if kind == "files-model" { 2 } else { 1 };
     LoadPlan {
         kind: kind.to_owned(),
         clients,
         keys: *draws.pick(&[3, 6, 10]),
         pause_us: 100_000,
-        think_us: slowdown * *draws.pick(&[10_000, 25_000]),
+        // With these pauses, a seed takes about as long as one with other workloads.
+        think_us: *draws.pick(&[20_000, 35_000]),
         script_per_mille: *draws.pick(&[0, 150, 300, 450]),
         read_per_mille: 0,
         roam_per_mille: 500,

@@ -165,6 +165,10 @@ fn a_refused_setting_is_named_with_its_place_and_its_values() {
             r#""loads": [{ "kind": "bank", "keys": 1.5 }]"#,
             "entry 1 of `loads`: `keys` is 1.5; it must be a whole",
         ),
+        (
+            r#""loads": [{ "kind": "cache" }, { "kind": "cache-model" }]"#,
+            "entry 2 of `loads`: `cache-model` must know each write",
+        ),
         (r#""clocks": []"#, "`clocks` is []; it must be a list with one entry for each of the 3 nodes"),
         (r#""index_reads": ["all"]"#, r#"`index_reads` is ["all"]; each of its entries must be a node"#),
     ] {

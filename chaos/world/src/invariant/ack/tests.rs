@@ -33,6 +33,16 @@ fn one_disk_is_not_a_majority() {
 }
 
 #[test]
+fn a_record_counts_after_any_padding() {
+    for padding in 0..8 {
+        let mut acks = Acks::default();
+        let bytes = [vec![0; padding], record(ENTRY, 5, 2, 13)].concat().into();
+        acks.durable(n1(), &Op::Write { file: File::Segment(1), at: 512 - padding as u64, bytes });
+        assert_eq!(acks.on_disk(n1()).collect::<Vec<_>>(), [(5, 2)], "{padding}");
+    }
+}
+
+#[test]
 fn entries_of_two_terms_are_not_the_same_entry() {
     let mut acks = Acks::default();
     write(&mut acks, 1, &[record(ENTRY, 5, 2, 8)]);
