@@ -378,8 +378,10 @@ impl Member {
                 self.effects.push(Effect::Event(Event::LeaseLost { room, why }));
             }
         }
+        if !self.is_syncing_snapshot() {
+            self.group.raw.tick();
+        }
         let group = &mut self.group;
-        group.raw.tick();
         let beats = group.raw.raft.state == StateRole::Leader && group.raw.raft.heartbeat_elapsed() == 0;
         group.leaderless_since = match group.raw.raft.leader_id {
             0 => group.leaderless_since.or(Some(now.mono)),

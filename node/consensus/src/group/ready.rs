@@ -45,7 +45,16 @@ fn lane(message: &eraftpb::Message) -> Lane {
 }
 
 impl Member {
+    /// True from the replacement of the log by a snapshot until that is on disk. Raft must not campaign meanwhile: it would
+    /// look for unapplied entries that the log no longer has.
+    pub(super) fn is_syncing_snapshot(&self) -> bool {
+        self.group.in_flight.iter().any(|write| write.installed.is_some())
+    }
+
     pub(super) fn handle_raft(&mut self, message: eraftpb::Message) {
+        if message.get_msg_type() == MessageType::MsgTimeoutNow && self.is_syncing_snapshot() {
+            return;
+        }
         let group = &mut self.group;
         let last = group.raw.raft.raft_log.last_index();
         if message.get_msg_type() == MessageType::MsgHeartbeat
