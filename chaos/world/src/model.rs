@@ -6,12 +6,13 @@
 
 mod cache;
 mod files;
+mod scripts;
 mod sql;
 
 use crate::invariant::Judge;
 use crate::plan::{LoadPlan, Plan};
 use crate::workload::{At, End, Form, Load, Next, Run, Writes};
-use plait_base::{Draws, Slot, Term};
+use plait_base::{Draws, Index, Room, Slot, Term};
 use plait_replica::cache::JournalEntry;
 use plait_replica::reference::{AppliedOp, Reference};
 use plait_replica::{Reply, Request};
@@ -19,12 +20,13 @@ use plait_sql::{Step, StepResult, TableDef};
 use std::fmt;
 
 /// The names of these workloads.
-pub const NAMES: &[&str] = &["sql-model", "cache-model", "files-model"];
+pub const NAMES: &[&str] = &["sql-model", "cache-model", "files-model", "sql-scripts"];
 
 /// Creates the workload that `load` names; `None` if it has no model.
 pub fn load(plan: &Plan, load: &LoadPlan) -> Option<Box<dyn Load>> {
     let model: Box<dyn Model> = match load.kind.as_str() {
         "sql-model" => Box::new(sql::SqlModel::new(plan, load)),
+        "sql-scripts" => Box::<scripts::Scripts>::default(),
         "files-model" => Box::new(files::FilesModel::new(plan, load)),
         "cache-model" => Box::new(cache::CacheModel::new(plan, load)),
         _ => return None,
@@ -110,6 +112,11 @@ pub trait Model {
 
     /// Checks an answer. The operations that it acknowledges have been passed to `committed` before.
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String>;
+
+    /// The newest entry of the log whose changes some answer has shown.
+    fn shown(&self) -> Option<(Room, Index)> {
+        None
+    }
 
     /// Notes that a connection was closed or has broken. If its last request has no answer, that may still commit.
     fn closed(&mut self, connection: u64);

@@ -259,7 +259,7 @@ pub struct LoadPlan {
     pub pause_us: u64,
     /// Average pause between two statements of a transaction. The actual pause is between 0 and twice this.
     pub think_us: u64,
-    /// Number of transactions, out of 1,000, that are sent as one script. For `sql-model`, the share of its rarer commands.
+    /// Number of transactions, out of 1,000, that are sent as one script. For a generated workload, the share of its rarer requests.
     pub script_per_mille: u64,
     /// Number of operations, out of 1,000, that only read.
     pub read_per_mille: u64,

@@ -9,7 +9,7 @@ use crate::apply_queue::{ApplyQueue, Outcome, Queue};
 use crate::node::{Replica, map_key};
 use crate::rooms::{Importer, Rooms};
 use plait_base::room::{Checkpointed, Replicated};
-use plait_base::{Bytes, Index, ProposalId, Room, Seqno, Slot, Term};
+use plait_base::{Bytes, Index, Now, ProposalId, Room, Seqno, Slot, Term};
 use plait_cache::Cache;
 use plait_consensus::Proposal;
 use plait_files::{Answer, Errno, Tree};
@@ -120,6 +120,14 @@ impl Reference {
             }
             Room::Tally => None,
         }
+    }
+}
+
+impl Replica {
+    /// The last entry that a read under this node's lease would see now; `None` if it may serve no such read.
+    pub fn readable_index(&self, now: Now, room: Room) -> Option<Index> {
+        let has_lease = self.refused_entry.is_none() && self.consensus.may_read(now, room).is_ok();
+        has_lease.then(|| self.consensus.applied_in(room))
     }
 }
 

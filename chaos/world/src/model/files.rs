@@ -6,6 +6,7 @@
 
 mod answers;
 mod call;
+mod deadlocks;
 mod generator;
 mod history;
 mod oracle;
@@ -18,7 +19,7 @@ use call::{Call, Logged};
 use generator::{Generator, Operation};
 use history::History;
 use oracle::Done;
-use plait_base::{BootEpoch, Budget, Draws, ProposalId, Slot, Term};
+use plait_base::{BootEpoch, Budget, Draws, Index, ProposalId, Room, Slot, Term};
 use plait_replica::reference::{Reference, RoomVerdict};
 use plait_replica::tree::{Change, Ino, Op, Request};
 use plait_replica::{Refusal, Reply};
@@ -35,9 +36,13 @@ pub struct FilesModel {
     history: History,
     /// The newest position that each node has acknowledged or shown to a reader.
     shown: [usize; 3],
+    /// The entry of the log that has made each position.
+    entries: Vec<Index>,
     calls: BTreeMap<RequestId, Call>,
     /// The unanswered requests that may wait for a lock.
     waiting: BTreeSet<RequestId>,
+    /// The two requests that wait for each other, and the position since which they have done so without a fault.
+    deadlock: Option<([RequestId; 2], usize)>,
     /// The tickets for which an `Interrupt` was sent.
     interrupted: BTreeSet<u64>,
     /// The open files, each with the request and the node's process that have opened it.
@@ -58,8 +63,10 @@ impl FilesModel {
             memory_full_at: None,
             history: History::new(),
             shown: [0; 3],
+            entries: vec![Index::ZERO],
             calls: BTreeMap::new(),
             waiting: BTreeSet::new(),
+            deadlock: None,
             interrupted: BTreeSet::new(),
             open: BTreeMap::new(),
             processes: [BootEpoch(0); 3],
@@ -78,8 +85,13 @@ impl FilesModel {
             return self.open.remove(&opened?).map(|(ino, _)| Request::Close { ino });
         }
         if draws.chance(100)
+            && self.deadlock.is_none()
             && let Some(request) = self.waiting.iter().find_map(|waiter| self.end_wait(*waiter, id.slot))
         {
+            return Some(request);
+        }
+
+        if let Some(request) = self.draw_deadlock(id.slot, draws) {
             return Some(request);
         }
 
@@ -189,6 +201,8 @@ impl Model for FilesModel {
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         self.waiting.remove(&id);
+        self.check_deadlocks(causes)?;
+
         let call = &self.calls[&id];
         match reply {
             Reply::Refused(refusal) => self.check_refusal(call, refusal, causes)?,
@@ -229,6 +243,11 @@ impl Model for FilesModel {
         if reference.tree().memory_bytes() >= self.memory_bytes_max / 10 * 9 {
             self.memory_full_at = Some(self.history.states.len());
         }
+        self.entries.push(reference.index());
         self.history.publish(reference.tree())
+    }
+
+    fn shown(&self) -> Option<(Room, Index)> {
+        Some((Room::Files, self.entries[self.shown.into_iter().max()?]))
     }
 }

@@ -21,7 +21,7 @@ use command::{Command, Via};
 use draw::Generator;
 use history::{History, Pending};
 use locks::Lock;
-use plait_base::{Draws, ProposalId, Term};
+use plait_base::{Draws, Index, ProposalId, Room, Term};
 use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
 use plait_sql::{Error, Rest, StepResult};
@@ -39,6 +39,8 @@ pub struct SqlModel {
     history: History,
     /// The newest state that any client knows to be committed.
     acknowledged: usize,
+    /// The entry of the log that has made each state.
+    entries: Vec<Index>,
     /// The state and the last command of each connection.
     sessions: BTreeMap<u64, SessionState>,
     commands: BTreeMap<u64, Command>,
@@ -55,6 +57,7 @@ impl SqlModel {
             limits: plan.limits.clone(),
             history: History::new(),
             acknowledged: 0,
+            entries: vec![Index::ZERO],
             sessions: BTreeMap::new(),
             commands: BTreeMap::new(),
             unfinished: BTreeMap::new(),
@@ -64,7 +67,7 @@ impl SqlModel {
 
     /// Checks an answer that depends on the rows, and adds the statement to the open transaction.
     fn check_answer(
-        &self,
+        &mut self,
         session: &mut SessionState,
         pending: &Pending,
         statement: &Statement,
@@ -102,6 +105,13 @@ impl SqlModel {
             let allowed: Vec<_> =
                 with(None).executions(&self.history.states).into_iter().filter_map(|it| it.answer).collect();
             return Err(format!("the answer is {answer:?}, but {:?} allows only {allowed:?}", longer.mode));
+        }
+
+        if session.open.as_ref().is_none_or(|it| it.statements.is_empty()) {
+            let oldest = longer.oldest.unwrap_or_default();
+            let shown = (oldest..=self.history.newest())
+                .find(|at| statement.run(&self.history.states[*at]).0 == answer);
+            self.acknowledged = self.acknowledged.max(shown.unwrap_or_default());
         }
 
         match &mut session.open {
@@ -239,7 +249,10 @@ impl SqlModel {
 impl Model for SqlModel {
     fn set_up(&self) -> Vec<String> {
         let procedure = self.generator.has_rare_commands().then(|| command::PROCEDURE.to_owned());
-        (0..TABLES).map(text::create_table).chain(procedure).collect()
+        (0..TABLES)
+            .map(|number| text::create_table(number, self.generator.has_check))
+            .chain(procedure)
+            .collect()
     }
 
     fn may_wait(&self, _id: RequestId) -> bool {
@@ -339,6 +352,12 @@ impl Model for SqlModel {
     }
 
     fn committed(&mut self, _term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
-        self.history.follow(commits, reference.store())
+        self.history.follow(commits, reference.store())?;
+        self.entries.resize(self.history.states.len(), reference.index());
+        Ok(())
+    }
+
+    fn shown(&self) -> Option<(Room, Index)> {
+        Some((Room::Store, self.entries[self.acknowledged]))
     }
 }

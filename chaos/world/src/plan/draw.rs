@@ -18,7 +18,7 @@ use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 29] = [
+pub const PROFILES: [&str; 30] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -48,6 +48,7 @@ pub const PROFILES: [&str; 29] = [
     "sql-model",
     "cache-model",
     "files-model",
+    "sql-scripts",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.

@@ -10,6 +10,7 @@ const BUDGET_BYTES: u64 = 2 << 20;
 /// An empty cache counts as 1 MiB. This budget leaves it about 40 KiB for keys.
 const CACHE_BUDGET_BYTES: u64 = 26 << 20;
 const SHORTAGES: usize = 8;
+const DEAF_SPELLS: usize = 3;
 
 /// The workload that this seed of the default profile has in place of the others. The period is odd, so both kinds of limits occur.
 pub(super) fn of_default_profile(seed: u64) -> Option<&'static str> {
@@ -43,11 +44,33 @@ pub(super) fn with_one_model(mut plan: Plan) -> Plan {
     let audit = plan.loads.pop().expect("each plan has an audit");
     plan.loads = vec![load(plan.seed, &plan.profile, 6), LoadPlan { clients: 0, ..audit }];
 
-    if !plan.seed.is_multiple_of(2) {
+    if !plan.seed.is_multiple_of(2) && plan.profile != "sql-scripts" {
         tighten_limits(&mut plan);
         add_shortages(&mut plan);
     }
+    if plan.seed % 4 == 2 || plan.seed % 8 == 3 {
+        add_deaf_spells(&mut plan);
+    }
+    plan.faults.sort_by_key(|fault| (fault.at_ms, fault.id));
     plan
+}
+
+/// Lets nodes hear nothing for a while. The log is short, so they get a snapshot while their clients' commits are under way.
+fn add_deaf_spells(plan: &mut Plan) {
+    let mut draws = Draws::new(plan.seed, "plan.deaf", 0);
+    plan.limits.checkpoint_log_bytes = 2 << 10;
+    plan.limits.log_bytes_max = 0;
+    plan.limits.commit_timeout_ms = 3000;
+
+    for _ in 0..DEAF_SPELLS {
+        let at_ms = draws.between(2500, 24_000);
+        let until_ms = at_ms + draws.between(800, 2000);
+        let to = draws.between(1, 3) as u8;
+        for from in (1..=3).filter(|node| *node != to) {
+            let kind = FaultKind::OneWay { from, to };
+            plan.faults.push(Fault { id: plan.faults.len() as u32, at_ms, until_ms, kind });
+        }
+    }
 }
 
 fn tighten_limits(plan: &mut Plan) {
@@ -86,5 +109,4 @@ fn add_shortages(plan: &mut Plan) {
             plan.faults.push(Fault { id: plan.faults.len() as u32, at_ms, until_ms, kind });
         }
     }
-    plan.faults.sort_by_key(|fault| (fault.at_ms, fault.id));
 }

@@ -1,6 +1,6 @@
 //! Handover workload: clients keep one connection to the cache while its primary is told to hand over.
 //!
-//! A client's script has a transaction, a long pipeline and a blocking pop, and is sent in pieces. If the primary gives the
+//! A client's script has a transaction, one that WATCH aborts, a long pipeline and a blocking pop, and is sent in pieces. If the primary gives the
 //! connection back, the client goes on at another node, as a relay does. Each command must be answered once and in order,
 //! and each element must be in its list once.
 
@@ -72,6 +72,11 @@ impl Connection {
             ("MULTI".to_owned(), Expected::Text("OK")),
             (push(0), Expected::Text("QUEUED")),
             ("EXEC".to_owned(), Expected::Exec(0)),
+            (format!("WATCH watched:{list}"), Expected::Text("OK")),
+            (format!("SET watched:{list} 1"), Expected::Text("OK")),
+            ("MULTI".to_owned(), Expected::Text("OK")),
+            (push(0), Expected::Text("QUEUED")),
+            ("EXEC".to_owned(), Expected::Nil),
             ("BLPOP nothing 0.05".to_owned(), Expected::Nil),
         ];
         if draws.chance(100) {
@@ -80,7 +85,7 @@ impl Connection {
         script.extend((1..PIPELINE).map(|n| (push(n), Expected::Length(n as u64))));
         let mut pieces = VecDeque::from([Vec::new()]);
         for (at, (text, _)) in script.iter().enumerate() {
-            if (1..6).contains(&at) && draws.chance(500) {
+            if (1..11).contains(&at) && draws.chance(500) {
                 pieces.push_back(Vec::new());
             }
             pieces.back_mut().expect("there is one").push(words(text));

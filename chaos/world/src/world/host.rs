@@ -22,6 +22,8 @@ pub struct Host {
     /// never delivered to another instance.
     pub life: u32,
     pub machine: Option<Box<Outlined<Replica>>>,
+    /// The slice of a SQL session that the machine has lent. It comes back in the next flush.
+    pub sql_step: Option<Outlined<Box<plait_replica::SqlStep>>>,
     pub clock: Clock,
     pub disk: SimDisk,
     pub kv: SimKv,
@@ -117,6 +119,7 @@ impl Host {
         Host {
             life: 0,
             machine: None,
+            sql_step: None,
             clock,
             disk: SimDisk::default(),
             kv: SimKv::default(),
@@ -175,6 +178,7 @@ impl Host {
     /// Discards the memory and socket state of a process that has ended.
     pub fn clear(&mut self) {
         self.machine = None;
+        self.sql_step = None;
         self.inbox.clear();
         self.paused.clear();
         self.contents_step_due = false;

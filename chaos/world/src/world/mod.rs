@@ -386,7 +386,7 @@ impl World {
     /// Returns the status of a node now; `None` if it is down.
     pub fn look_at(&self, slot: Slot) -> Option<Look> {
         let host = &self.hosts[slot.at()];
-        let machine = host.machine.as_ref()?;
+        let machine = host.machine.as_ref().filter(|it| !it.is_sql_lent())?;
         let now = host.clock.now(self.now_ns);
         Some(Look { slot, life: host.life, mono: now.mono, status: machine.status(now) })
     }

@@ -91,6 +91,9 @@ impl World {
                 if let Some(bytes) = self.hand.as_ref().and_then(|hand| hand.settings.cache_bytes_max) {
                     machine.cache_server().config.give_memory_bound(bytes);
                 }
+                if self.hand.is_none() && self.plan.loads.iter().any(|load| load.kind == "sql-model") {
+                    machine.lend_sql_steps();
+                }
                 self.note(|| Note::Started(slot));
                 let host = self.host(slot);
                 let status = machine.status(now);
@@ -315,9 +318,18 @@ impl World {
         if let Some(measurement) = self.measure_disk(slot) {
             self.take(slot, now, measurement);
         }
+        let lent = self.hosts[slot.at()].sql_step.take();
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
         let mut out = std::mem::take(&mut self.out);
-        if catch_unwind(AssertUnwindSafe(|| machine.flush(now, &mut out))).is_err() {
+        let work = || {
+            if let Some(mut step) = lent {
+                machine.flush(now, &mut out);
+                step.run();
+                machine.end_sql_step(now, step);
+            }
+            machine.flush(now, &mut out);
+        };
+        if catch_unwind(AssertUnwindSafe(work)).is_err() {
             self.panicked(slot, "while it worked");
             return;
         }
@@ -349,6 +361,12 @@ impl World {
             self.judge.look_at_leases(&looks);
         }
         self.set_timer(slot);
+
+        let host = &mut self.hosts[slot.at()];
+        host.sql_step = host.machine.as_mut().and_then(|machine| machine.take_sql_step(now));
+        if host.sql_step.is_some() {
+            self.work_soon(slot);
+        }
     }
 
     fn look_after_apply(&mut self, slot: Slot) {

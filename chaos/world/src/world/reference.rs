@@ -110,7 +110,7 @@ impl World {
     pub(super) fn compare_states(&mut self) {
         let Some(LogObserver { reference, due, .. }) = &mut self.observer else { return };
         for (slot, room) in due.clone() {
-            let machine = self.hosts[slot.at()].machine.as_mut();
+            let machine = self.hosts[slot.at()].machine.as_mut().filter(|it| !it.is_sql_lent());
             let Some(found) = machine.and_then(|machine| reference.compare(machine, room)) else { continue };
 
             due.remove(&(slot, room));

@@ -25,6 +25,8 @@ pub enum Via {
     /// With an expression that adds 1 to the user variable for each row.
     Counting,
     NoWait,
+    /// With so long a comment that the node lends the work to its host.
+    Long,
 }
 
 #[derive(Debug, Clone)]
@@ -89,6 +91,7 @@ fn run(statement: &Statement, via: Via) -> Request {
         Via::Step => Request::Run(vec![step(statement).expect("it was drawn as a step")]),
         Via::Call => sql(format!("CALL shop.run(\"{text}\")")),
         Via::BeforeError => Request::Sql { text: format!("{text}; RESET MASTER; COMMIT"), multi: true },
+        Via::Long => sql(format!("{text} /*{}*/", " ".repeat(33 << 10))),
         Via::NoWait => sql(text + " NOWAIT"),
     }
 }
@@ -136,7 +139,7 @@ impl Command {
             Command::SessionReadOnly(false) => sql("SET SESSION TRANSACTION READ WRITE"),
             Command::Assign(value) => sql(format!("SET @v = {value}")),
             Command::Committing(text) | Command::Neutral(text) => sql(*text),
-            Command::CreateTemporary => sql(create_table(TEMPORARY)),
+            Command::CreateTemporary => sql(create_table(TEMPORARY, true)),
             Command::DropTemporary => sql(format!("DROP TEMPORARY TABLE {}", table(TEMPORARY))),
             Command::GetLock(name) => sql(format!("SELECT GET_LOCK('model{name}', 0.02)")),
             Command::ReleaseLock(name) => sql(format!("SELECT RELEASE_LOCK('model{name}')")),

@@ -60,6 +60,9 @@ pub struct Generator {
     rare_kinds: Vec<RareKind>,
     rare_per_mille: u64,
     kill_per_mille: u64,
+    pub has_check: bool,
+    /// True if transactions only write, so that a node may replay them at COMMIT.
+    has_blind_transactions: bool,
 }
 
 /// Multiplies the weights at random. The first two kinds are never left out.
@@ -106,6 +109,8 @@ impl Generator {
             rare_kinds: swarm(&rare::WEIGHTS, draws),
             rare_per_mille,
             kill_per_mille: rare_per_mille / 100 * *draws.pick(&[0, 10, 30]),
+            has_check: rare_per_mille == 0 || draws.chance(500),
+            has_blind_transactions: rare_per_mille > 0 && draws.chance(300),
         }
     }
 
@@ -137,6 +142,10 @@ impl Generator {
         let is_open = session.open.is_some();
         let savepoint = u64::from(draws.chance(200));
         match draws.pick(&self.kinds) {
+            Kind::Run if is_open && self.has_blind_transactions => {
+                let write = std::iter::repeat_with(|| self.statement(draws)).find(Statement::writes);
+                Command::Run(write.expect("each seed has inserts"), Via::Text)
+            }
             Kind::Run => Command::Run(self.statement(draws), Via::Text),
             Kind::Transaction if draws.chance(if is_open { 150 } else { 950 }) => begin,
             Kind::Transaction => Command::Commit,
@@ -196,7 +205,7 @@ impl Generator {
             VerbKind::Add => Verb::Add(VALUE, draws.below(500) as i64 - 200),
             VerbKind::Delete => Verb::Delete,
         };
-        Statement { table, verb, filter }
+        Statement { table, verb, filter, has_check: self.has_check }
     }
 
     fn filter(&self, draws: &mut Draws) -> Filter {

@@ -29,7 +29,7 @@ fn denies_commit(pending: &Pending, error: &Error) -> bool {
 
 impl SqlModel {
     pub(super) fn failed(
-        &self,
+        &mut self,
         session: &mut SessionState,
         pending: &Pending,
         error: &Error,

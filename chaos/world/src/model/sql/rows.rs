@@ -75,6 +75,8 @@ pub struct Statement {
     pub table: usize,
     pub verb: Verb,
     pub filter: Filter,
+    /// True if the table has the CHECK. Without it, an addition may go into the log as a statement.
+    pub has_check: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -118,7 +120,12 @@ impl Statement {
     /// Returns the answer, and the rows that the statement writes. `None` is a deleted row.
     pub fn run(&self, rows: &Rows) -> (Answer, BTreeMap<Key, Option<Row>>) {
         let mut matching = self.filter.select(rows, self.table);
-        let mut table = Table { number: self.table, rows: rows.clone(), written: BTreeMap::new() };
+        let mut table = Table {
+            number: self.table,
+            has_check: self.has_check,
+            rows: rows.clone(),
+            written: BTreeMap::new(),
+        };
 
         let affected: Result<u64, u16> = match &self.verb {
             Verb::Select(_, order) => {
@@ -155,6 +162,7 @@ impl Statement {
 /// The table that a statement changes. Its methods return MySQL's count of affected rows, or its error number.
 struct Table {
     number: usize,
+    has_check: bool,
     rows: Rows,
     written: BTreeMap<Key, Option<Row>>,
 }
@@ -185,14 +193,10 @@ impl Table {
             (Some(_), OnDuplicate::Fail) => Err(DUPLICATE_KEY),
             (Some(_), OnDuplicate::Ignore) => Ok(0),
             (Some(rival), OnDuplicate::Increment) => self.add(*rival, VALUE, 1).map(|_| 2),
-            (Some(rival), OnDuplicate::Replace) if *rival == row => {
-                self.put(row);
-                Ok(1)
-            }
             (None, _) | (_, OnDuplicate::Replace) => {
                 rivals.iter().for_each(|rival| self.delete(rival));
                 self.put(row);
-                Ok(1 + rivals.len() as u64)
+                Ok(1 + rivals.iter().filter(|rival| **rival != row).count() as u64)
             }
         }
     }
@@ -208,7 +212,7 @@ impl Table {
         self.delete(&row);
         row[column] = value;
 
-        if row[VALUE] >= Some(VALUE_LIMIT) {
+        if self.has_check && row[VALUE] >= Some(VALUE_LIMIT) {
             return Err(CHECK_FAILED);
         }
         if !self.rivals(&row).is_empty() {

@@ -20,10 +20,11 @@ pub fn table(number: usize) -> String {
     format!("shop.{}", stored_name(number))
 }
 
-pub fn create_table(number: usize) -> String {
+pub fn create_table(number: usize, has_check: bool) -> String {
+    let check = if has_check { format!(" CHECK (v < {VALUE_LIMIT})") } else { String::new() };
     let kind = if number == TEMPORARY { "TEMPORARY TABLE" } else { "TABLE IF NOT EXISTS" };
     format!(
-        "CREATE {kind} {} (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT CHECK (v < {VALUE_LIMIT}), pad TEXT, KEY k (k))",
+        "CREATE {kind} {} (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT{check}, pad TEXT, KEY k (k))",
         table(number)
     )
 }

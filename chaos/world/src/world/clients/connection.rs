@@ -8,7 +8,7 @@ use crate::plan::FaultKind;
 use crate::world::process::brief;
 use crate::world::story::Level;
 use crate::world::{CALM_AFTER_NS, MS, World};
-use plait_base::Outcome;
+use plait_base::{Index, Outcome, Room, Slot};
 use plait_replica::{Input, Reply};
 use plait_sql::Error;
 
@@ -83,10 +83,12 @@ impl World {
         let running = self.clients[c].running.as_mut().expect("the connection is open");
         running.waiting = None;
         let connected_ns = running.begun_ns;
+        let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
         let causes = self.causes_since(connected_ns);
 
         let (model, id) = self.model_of(c).expect("only a model's clients have connections");
         let found = model.answered(id, reply, causes);
+        let shown = model.shown();
         let is_elsewhere =
             model.needs_primary() && self.look_at(id.slot).is_some_and(|it| !it.status.cache.primary);
         if self.tells(Level::Story) {
@@ -94,7 +96,7 @@ impl World {
         }
 
         let workload = &self.plan.loads[self.clients[c].load].kind;
-        if let Err(why) = found {
+        if let Err(why) = found.and_then(|()| self.check_shown(shown)) {
             return self.judge.broken("model", format!("{workload}, {id}: {why}"));
         }
         if let Some(error) = outage(reply).filter(|_| !causes.fault && !is_elsewhere) {
@@ -102,7 +104,40 @@ impl World {
                 .judge
                 .broken("cause", format!("{workload}, {id}: no fault explains this error: {error}"));
         }
+        if let Reply::Store(Err(error @ Error::NotPrimary { .. })) = reply
+            && waited_ns < self.limits.lease_timeout.as_nanos() as u64 / 2
+            && self.expects_lease(id.slot)
+        {
+            return self
+                .judge
+                .broken("cause", format!("{workload}, {id}: it has not waited for a lease: {error}"));
+        }
         self.send_next(c);
+    }
+
+    /// Checks that no node could now answer a read with an older state than a client has seen.
+    fn check_shown(&self, shown: Option<(Room, Index)>) -> Result<(), String> {
+        let Some((room, shown)) = shown else { return Ok(()) };
+        for (slot, host) in Slot::ALL.into_iter().zip(&self.hosts) {
+            let machine = host.machine.as_ref().filter(|_| !self.plan.index_reads.contains(&slot.get()));
+            let readable = machine.and_then(|it| it.readable_index(host.clock.now(self.now_ns), room));
+            if let Some(index) = readable.filter(|index| *index < shown) {
+                return Err(format!(
+                    "an answer has shown entry {shown}, but {slot} may still serve reads at entry {index}"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether a node reads under leases, and has no reason to give up waiting for one.
+    fn expects_lease(&self, slot: Slot) -> bool {
+        let host = &self.hosts[slot.at()];
+        let is_in_touch = host.machine.as_ref().is_some_and(|it| !it.is_cut_off(host.clock.now(self.now_ns)));
+        is_in_touch
+            && !host.destroyed
+            && host.bad_entry.is_none()
+            && !self.plan.index_reads.contains(&slot.get())
     }
 
     fn causes_since(&self, since_ns: u64) -> Causes {

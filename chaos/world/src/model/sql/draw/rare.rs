@@ -76,6 +76,7 @@ impl Generator {
         }
 
         match draws.pick(&self.rare_kinds) {
+            RareKind::OtherWay if draws.chance(80) => Command::Run(statement, Via::Long),
             RareKind::OtherWay if step(&statement).is_some() => Command::Run(statement, Via::Step),
             RareKind::OtherWay if matches!(statement.verb, Verb::Select(Access::ForUpdate, _)) => {
                 Command::Run(statement, Via::NoWait)
@@ -92,6 +93,7 @@ impl Generator {
             RareKind::Temporary if matches!(statement.verb, Verb::Copy(_)) => Command::DropTemporary,
             RareKind::Temporary => {
                 statement.table = TEMPORARY;
+                statement.has_check = true;
                 Command::Run(statement, Via::Text)
             }
             RareKind::Committing => Command::Committing(draws.pick::<&str>(COMMITTING)),

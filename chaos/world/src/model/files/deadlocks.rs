@@ -1,0 +1,61 @@
+//! Leads owners of `fcntl` locks into deadlocks, and checks that the nodes break them.
+
+use super::FilesModel;
+use crate::model::{Causes, RequestId};
+use plait_base::{Draws, Slot};
+use plait_replica::tree::{Ino, Lock, Request};
+
+/// Without a fault, a deadlock ends within so many entries of the files.
+const DEADLOCK_ENTRIES_MAX: usize = 30;
+
+fn owner(lock: &Lock) -> (Slot, u64) {
+    (lock.slot, lock.owner)
+}
+
+impl FilesModel {
+    /// Each request that waits for an `fcntl` lock, with its file, the lock that it wants, and one in its way.
+    fn waits(&self) -> impl Iterator<Item = (RequestId, Ino, Lock, Lock)> {
+        self.waiting.iter().filter_map(|id| {
+            let (_, ino, wanted) = self.calls[id].conflict().filter(|(_, _, lock)| !lock.flock)?;
+            Some((*id, ino, wanted, self.history.now.inode(ino).ok()?.blocker(&wanted)?))
+        })
+    }
+
+    /// Now and then lets an owner on `slot` wait for a lock of somebody who waits for that owner.
+    pub(super) fn draw_deadlock(&self, slot: Slot, draws: &mut Draws) -> Option<Request> {
+        let has_room = self.load.script_per_mille > 0 && self.waiting.len() + 2 < self.load.clients as usize;
+        let (_, ino, wanted, blocker) =
+            self.waits().find(|(.., blocker)| has_room && blocker.slot == slot)?;
+
+        let locks = &self.history.now.inode(ino).ok()?.locks;
+        let held = locks.iter().find(|it| !it.flock && owner(it) == owner(&wanted))?;
+        let lock = Lock { exclusive: true, from: held.from, to: held.to, ..blocker };
+        draws.chance(self.load.script_per_mille).then(|| Request::Lock {
+            ino,
+            lock,
+            ticket: Some(draws.next_u64()),
+        })
+    }
+
+    pub(super) fn check_deadlocks(&mut self, causes: Causes) -> Result<(), String> {
+        let pair = self.waits().find_map(|(id, _, wanted, blocker)| {
+            let other =
+                self.waits().find(|it| owner(&it.2) == owner(&blocker) && owner(&it.3) == owner(&wanted))?;
+            Some([id, other.0])
+        });
+        let Some(pair) = pair.filter(|_| !causes.fault && !self.has_few_proposals) else {
+            self.deadlock = None;
+            return Ok(());
+        };
+
+        let now = self.history.states.len();
+        self.deadlock.take_if(|(known, _)| *known != pair);
+        if now - self.deadlock.get_or_insert((pair, now)).1 > DEADLOCK_ENTRIES_MAX {
+            return Err(format!(
+                "{} and {} wait for each other's locks, and neither fails",
+                pair[0], pair[1]
+            ));
+        }
+        Ok(())
+    }
+}
