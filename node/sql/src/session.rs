@@ -388,7 +388,10 @@ impl Session {
             Phase::Work(working) => self.work(job, working, store, local, ctx, budget),
             Phase::Commit { txn, log, then } => {
                 if let Err(error) = job.ruled(store) {
-                    let error = txn.named(error);
+                    let error = match error {
+                        Error::DuplicateKey { .. } => txn.lost_write(store).unwrap_or(error),
+                        _ => txn.named(error),
+                    };
                     watch::refused(&error, None, local, &mut self.vars);
                     return self.replay(job, txn.isolation(), log, then, error, ctx);
                 }

@@ -251,6 +251,6 @@ fn row_after<'a>(change: &'a RowChange, before: Option<&[u8]>) -> Option<std::bo
     }
 }
 
-fn conflict(info: &TableInfo, key: &[u8], read_at: Seqno, winner: Seqno) -> Error {
+pub(crate) fn conflict(info: &TableInfo, key: &[u8], read_at: Seqno, winner: Seqno) -> Error {
     Error::Conflict { table: info.name().to_owned(), key: key::show(key), read_at, winner }
 }

@@ -149,6 +149,21 @@ fn no_error_after_an_implicit_commit_asks_to_repeat_the_transaction() {
 }
 
 #[test]
+fn a_conflict_that_hides_a_unique_value_is_still_a_conflict() {
+    for setting in ["SET innodb_snapshot_isolation = OFF", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"] {
+        let (mut cluster, mut session) = prepared("CREATE UNIQUE INDEX n ON t (n)");
+        let mut rival = cluster.session(2);
+        for text in [setting, "BEGIN", "INSERT INTO t VALUES (8, 8, '')"] {
+            done(&mut cluster, &mut session, text);
+        }
+        done(&mut cluster, &mut rival, "INSERT INTO t VALUES (8, 13, '')");
+        done(&mut cluster, &mut session, "INSERT INTO t VALUES (6, 13, '')");
+
+        assert_eq!(cluster.commit(&mut session).unwrap_err().code().0, 1213, "{setting}");
+    }
+}
+
+#[test]
 fn a_definition_outlasts_many_rivals() {
     let lost = |number| (1..100).contains(&number).then(|| Error::SchemaChanged { table: "t".into() });
     let (reply, operations) = failing(OPEN_TRANSACTION, "TRUNCATE t", lost);

@@ -1,5 +1,6 @@
 //! Encodes a transaction's write-set for the log.
 
+use crate::certify::conflict;
 use crate::op::{Op, ReadKey, ReadRange, RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::txn::locking::missed_range;
@@ -85,6 +86,18 @@ impl Txn {
         let ranges = set.ranges.iter().map(|range| range.read_at);
         set.read_at = rows.chain(reads).chain(ranges).min().expect("a write was read for");
         Some(set)
+    }
+
+    /// The conflict of a written row that another transaction has changed since. Such a row hides the other one's unique
+    /// values from this transaction, so certification may meet a duplicate before it meets the conflict.
+    pub fn lost_write(&self, store: &Store) -> Option<crate::Error> {
+        self.tables.values().find_map(|part| {
+            let rows = &store.table_as(&part.info)?.rows;
+            part.writes.iter().find_map(|(key, write)| {
+                let winner = rows.get(key)?.newest.seqno;
+                (winner > write.read_at).then(|| conflict(&part.info, key, write.read_at, winner))
+            })
+        })
     }
 
     /// Each table that the transaction has written, with the number of its written rows.
