@@ -15,6 +15,7 @@ use crate::workload::{At, End, Form, Load, Next, Run, Writes};
 use plait_base::{Draws, Index, Room, Slot, Term};
 use plait_replica::cache::JournalEntry;
 use plait_replica::reference::{AppliedOp, Reference};
+use plait_replica::tree::Ino;
 use plait_replica::{Reply, Request};
 use plait_sql::{Step, StepResult, TableDef};
 use std::fmt;
@@ -109,6 +110,9 @@ pub trait Model {
     fn cache_ran(&mut self, _id: Option<RequestId>, _entry: JournalEntry) -> Result<(), String> {
         Ok(())
     }
+
+    /// Notes that a node has told its kernel to drop the pages of a file.
+    fn invalidated(&mut self, _slot: Slot, _ino: Ino) {}
 
     /// Checks an answer. The operations that it acknowledges have been passed to `committed` before.
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String>;

@@ -2,7 +2,7 @@
 //!
 //! Each verdict must be the model's. Reads must be linearizable: a query shows a state that is no older than any state
 //! that was acknowledged or read before it arrived. No other workload of the run may change the files.
-//! Left to the workload `files`: the kernel's caches, and the number of disks that have an acknowledged content.
+//! Left to the workload `files`: the kernel's caches of names and attributes, and the number of disks that have an acknowledged content.
 
 mod answers;
 mod call;
@@ -47,6 +47,8 @@ pub struct FilesModel {
     interrupted: BTreeSet<u64>,
     /// The open files, each with the request and the node's process that have opened it.
     open: BTreeMap<RequestId, (Ino, BootEpoch)>,
+    /// The open files that another node has written, each with that position, until their kernel is told.
+    stale: BTreeMap<RequestId, usize>,
     /// The process that has begun each node's newest session.
     processes: [BootEpoch; 3],
 }
@@ -69,6 +71,7 @@ impl FilesModel {
             deadlock: None,
             interrupted: BTreeSet::new(),
             open: BTreeMap::new(),
+            stale: BTreeMap::new(),
             processes: [BootEpoch(0); 3],
         }
     }
@@ -135,10 +138,26 @@ impl FilesModel {
             return Err(format!("{} has no reason to propose {:?}", commit.op.id.slot, op.change));
         }
 
+        if let (Change::Write { ino, data, .. }, Ok(_)) = (&op.change, verdict)
+            && data.chunk.bytes > 0
+        {
+            let elsewhere =
+                self.open.iter().filter(|(id, (open, _))| open == ino && id.slot != commit.op.id.slot);
+            self.stale.extend(elsewhere.map(|(id, _)| (*id, self.history.states.len())));
+        }
         if let Change::Begin { slot } = op.change {
             self.processes[slot.at()] = commit.op.id.epoch;
         }
         self.history.apply(&op, terms, verdict)
+    }
+
+    /// Checks that a node which has applied a write to an open file has told its kernel.
+    fn check_pages(&mut self, causes: Causes) -> Result<(), String> {
+        self.stale.retain(|id, _| self.open.contains_key(id) && !causes.fault);
+        match self.stale.iter().find(|(id, position)| **position < self.shown[id.slot.at()]) {
+            Some((id, _)) => Err(format!("the kernel keeps old pages of the file that {id} has opened")),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether a node may propose this change without a request. It must not give up a file that it has open.
@@ -202,6 +221,7 @@ impl Model for FilesModel {
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         self.waiting.remove(&id);
         self.check_deadlocks(causes)?;
+        self.check_pages(causes)?;
 
         let call = &self.calls[&id];
         match reply {
@@ -220,6 +240,10 @@ impl Model for FilesModel {
             self.call(id).answered_at = Some(self.history.states.len());
         }
         Ok(())
+    }
+
+    fn invalidated(&mut self, slot: Slot, ino: Ino) {
+        self.stale.retain(|id, _| id.slot != slot || self.open.get(id).is_some_and(|(open, _)| *open != ino));
     }
 
     fn closed(&mut self, connection: u64) {
@@ -248,6 +272,6 @@ impl Model for FilesModel {
     }
 
     fn shown(&self) -> Option<(Room, Index)> {
-        Some((Room::Files, self.entries[self.shown.into_iter().max()?]))
+        Some((Room::Files, *self.entries.get(self.shown.into_iter().max()?)?))
     }
 }

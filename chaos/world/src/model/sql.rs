@@ -264,7 +264,7 @@ impl Model for SqlModel {
         let connection =
             connections.rfind(|it| self.sessions.contains_key(it) && self.generator.kills(draws))?;
         self.sessions.get_mut(&connection)?.is_killed = true;
-        Some((connection, if draws.chance(200) { Kill::Connection } else { Kill::Query }))
+        Some((connection, if draws.chance(60) { Kill::Connection } else { Kill::Query }))
     }
 
     fn request(&mut self, id: RequestId, draws: &mut Draws) -> Option<Request> {
@@ -358,6 +358,6 @@ impl Model for SqlModel {
     }
 
     fn shown(&self) -> Option<(Room, Index)> {
-        Some((Room::Store, self.entries[self.acknowledged]))
+        Some((Room::Store, *self.entries.get(self.acknowledged)?))
     }
 }

@@ -10,7 +10,8 @@ const BUDGET_BYTES: u64 = 2 << 20;
 /// An empty cache counts as 1 MiB. This budget leaves it about 40 KiB for keys.
 const CACHE_BUDGET_BYTES: u64 = 26 << 20;
 const SHORTAGES: usize = 8;
-const DEAF_SPELLS: usize = 3;
+const LAGS: usize = 4;
+const LAG_MS: u64 = 3000;
 
 /// The workload that this seed of the default profile has in place of the others. The period is odd, so both kinds of limits occur.
 pub(super) fn of_default_profile(seed: u64) -> Option<&'static str> {
@@ -48,27 +49,45 @@ pub(super) fn with_one_model(mut plan: Plan) -> Plan {
         tighten_limits(&mut plan);
         add_shortages(&mut plan);
     }
-    if plan.seed % 4 == 2 || plan.seed % 8 == 3 {
-        add_deaf_spells(&mut plan);
+    match plan.seed % 8 {
+        0 | 1 => add_lags(&mut plan, false),
+        2 | 3 | 6 => add_lags(&mut plan, true),
+        _ => {}
     }
     plan.faults.sort_by_key(|fault| (fault.at_ms, fault.id));
     plan
 }
 
-/// Lets nodes hear nothing for a while. The log is short, so they get a snapshot while their clients' commits are under way.
-fn add_deaf_spells(plan: &mut Plan) {
-    let mut draws = Draws::new(plan.seed, "plan.deaf", 0);
-    plan.limits.checkpoint_log_bytes = 2 << 10;
-    plan.limits.log_bytes_max = 0;
-    plan.limits.commit_timeout_ms = 3000;
+/// Adds times in which one node hears late. Commits then take longer to become stable, and transactions overlap more.
+///
+/// With `needs_snapshots`, the node first hears nothing, and the log is short. So a snapshot meets its clients' commits.
+fn add_lags(plan: &mut Plan, needs_snapshots: bool) {
+    let mut draws = Draws::new(plan.seed, "plan.lags", 0);
+    if needs_snapshots {
+        plan.limits.checkpoint_log_bytes = 64;
+        plan.limits.log_bytes_max = 0;
+        plan.limits.chunk_bytes = 1 << 10;
+        plan.limits.commit_timeout_ms = 3000;
+    }
 
-    for _ in 0..DEAF_SPELLS {
-        let at_ms = draws.between(2500, 24_000);
-        let until_ms = at_ms + draws.between(800, 2000);
+    for _ in 0..LAGS {
+        let at_ms = draws.between(2500, 23_000);
         let to = draws.between(1, 3) as u8;
+        let deaf_ms = draws.between(600, 1500);
+        let mut add = |kind, length_ms| {
+            plan.faults.push(Fault {
+                id: plan.faults.len() as u32,
+                at_ms,
+                until_ms: at_ms + length_ms,
+                kind,
+            });
+        };
+
         for from in (1..=3).filter(|node| *node != to) {
-            let kind = FaultKind::OneWay { from, to };
-            plan.faults.push(Fault { id: plan.faults.len() as u32, at_ms, until_ms, kind });
+            add(FaultKind::Slow { from, to, delay_us: 40_000, jitter_us: 100 }, LAG_MS);
+            if needs_snapshots {
+                add(FaultKind::OneWay { from, to }, deaf_ms);
+            }
         }
     }
 }

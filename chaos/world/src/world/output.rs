@@ -99,6 +99,9 @@ impl World {
     }
 
     fn invalidate(&mut self, slot: Slot, stale: &Stale) {
+        if let Stale::Content { ino, .. } = *stale {
+            self.loads.iter_mut().filter_map(|load| load.model()).for_each(|it| it.invalidated(slot, ino));
+        }
         match *stale {
             Stale::Attributes(ino) => self.judge.kernels.invalidate(slot, ino),
             // In the other cases, a process holds the lock of the parent directory.

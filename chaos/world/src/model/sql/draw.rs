@@ -8,6 +8,7 @@ use super::rows::{
     VALUE_LIMIT, Verb,
 };
 use super::session::SessionState;
+use super::transaction::Transaction;
 use plait_base::Draws;
 use plait_sql::Isolation;
 use rare::RareKind;
@@ -63,6 +64,8 @@ pub struct Generator {
     pub has_check: bool,
     /// True if transactions only write, so that a node may replay them at COMMIT.
     has_blind_transactions: bool,
+    /// True if most statements use one row. A conflict then seldom hides behind another one.
+    is_narrow: bool,
 }
 
 /// Multiplies the weights at random. The first two kinds are never left out.
@@ -73,6 +76,16 @@ fn swarm<T: Copy>(usual: &[(T, usize)], draws: &mut Draws) -> Vec<T> {
         kinds.extend(std::iter::repeat_n(*kind, weight * factor));
     }
     kinds
+}
+
+/// A statement that may restore the rows which this one has changed.
+fn inverse(statement: &Statement) -> Option<Statement> {
+    let (verb, filter) = match &statement.verb {
+        Verb::Add(column, n) => (Verb::Add(*column, -n), statement.filter.clone()),
+        Verb::Insert(_, rows) => (Verb::Delete, Filter::Equal(ID, rows[0][ID]?)),
+        _ => return None,
+    };
+    Some(Statement { verb, filter, ..*statement })
 }
 
 impl Generator {
@@ -111,6 +124,7 @@ impl Generator {
             kill_per_mille: rare_per_mille / 100 * *draws.pick(&[0, 10, 30]),
             has_check: rare_per_mille == 0 || draws.chance(500),
             has_blind_transactions: rare_per_mille > 0 && draws.chance(300),
+            is_narrow: rare_per_mille > 0 && draws.chance(600),
         }
     }
 
@@ -135,6 +149,11 @@ impl Generator {
         if session.next_isolation.is_some() {
             return begin;
         }
+        if let Some(open) = &session.open
+            && let Some(command) = self.sequel(open, draws)
+        {
+            return command;
+        }
         if self.has_rare_commands() && draws.chance(self.rare_per_mille) {
             return self.rare_command(session, draws);
         }
@@ -142,10 +161,6 @@ impl Generator {
         let is_open = session.open.is_some();
         let savepoint = u64::from(draws.chance(200));
         match draws.pick(&self.kinds) {
-            Kind::Run if is_open && self.has_blind_transactions => {
-                let write = std::iter::repeat_with(|| self.statement(draws)).find(Statement::writes);
-                Command::Run(write.expect("each seed has inserts"), Via::Text)
-            }
             Kind::Run => Command::Run(self.statement(draws), Via::Text),
             Kind::Transaction if draws.chance(if is_open { 150 } else { 950 }) => begin,
             Kind::Transaction => Command::Commit,
@@ -170,6 +185,32 @@ impl Generator {
         }
     }
 
+    /// Now and then draws a command that depends on what the transaction has done so far.
+    fn sequel(&self, open: &Transaction, draws: &mut Draws) -> Option<Command> {
+        let last = open.statements.last().map(|it| &it.statement);
+        if self.is_narrow
+            && let Some(inverse) = last.and_then(inverse).filter(|_| draws.chance(150))
+        {
+            return Some(Command::Run(inverse, Via::Text));
+        }
+        if !self.has_blind_transactions || draws.chance(100) {
+            return None;
+        }
+
+        let can_go_back =
+            open.savepoints.iter().any(|it| it.name == 0 && it.statements < open.statements.len());
+        Some(match draws.below(10) {
+            0..3 if can_go_back => Command::RollbackTo(0),
+            0 => Command::Savepoint(0),
+            3 if last.is_some() => Command::Rollback,
+            4..7 if last.is_some() => Command::Commit,
+            _ => Command::Run(
+                std::iter::repeat_with(|| self.statement(draws)).find(Statement::writes)?,
+                Via::Text,
+            ),
+        })
+    }
+
     fn statement(&self, draws: &mut Draws) -> Statement {
         let table = usize::from(draws.chance(self.second_table_per_mille));
         let mut filter = self.filter(draws);
@@ -187,7 +228,8 @@ impl Generator {
             VerbKind::Lock => Verb::Select(*draws.pick(&[Access::ForUpdate, Access::ForShare]), order),
             VerbKind::Count => Verb::Count,
             VerbKind::Insert => {
-                let rows = (0..*draws.pick(&[1, 1, 2, 3])).map(|_| self.row(draws)).collect();
+                let counts = if self.is_narrow { [1, 1, 1, 2] } else { [1, 1, 2, 3] };
+                let rows = (0..*draws.pick(&counts)).map(|_| self.row(draws)).collect();
                 Verb::Insert(*draws.pick(&ON_DUPLICATE), rows)
             }
             VerbKind::Copy => Verb::Copy(*draws.pick(&ON_DUPLICATE)),
@@ -209,6 +251,10 @@ impl Generator {
     }
 
     fn filter(&self, draws: &mut Draws) -> Filter {
+        if self.is_narrow && draws.chance(750) {
+            return Filter::Equal(ID, self.number(ID, draws));
+        }
+
         let column = *draws.pick(&[ID, ID, UNIQUE, INDEXED]);
         let one = self.number(column, draws);
         let other = self.number(column, draws);

@@ -134,7 +134,10 @@ impl World {
     fn expects_lease(&self, slot: Slot) -> bool {
         let host = &self.hosts[slot.at()];
         let is_in_touch = host.machine.as_ref().is_some_and(|it| !it.is_cut_off(host.clock.now(self.now_ns)));
+        let has_started =
+            self.look_at(slot).is_some_and(|look| look.status.leader.is_some() || host.caught_up);
         is_in_touch
+            && has_started
             && !host.destroyed
             && host.bad_entry.is_none()
             && !self.plan.index_reads.contains(&slot.get())
