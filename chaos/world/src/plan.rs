@@ -169,6 +169,9 @@ pub struct LimitsPlan {
     /// If set, the number of a node's proposals that may wait for a verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposals_max: Option<usize>,
+    /// If set beside `proposals_max`, the share of a node's steps in which that limit counts as reached.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub busy_per_mille: Option<u64>,
     /// If set, each node's budget for its memory. Only the fault `low_memory` uses any of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget_bytes: Option<u64>,
@@ -209,6 +212,7 @@ impl LimitsPlan {
             writeset_piece_bytes: None,
             writeset_bytes_max: None,
             proposals_max: None,
+            busy_per_mille: None,
             budget_bytes: None,
         }
     }

@@ -151,7 +151,7 @@ pub(crate) struct Origin {
     counters: [u64; Room::ALL.len()],
     waiting: BTreeMap<(Room, u64), Waiting>,
     bytes: usize,
-    max: usize,
+    pub(crate) max: usize,
 }
 
 impl Origin {

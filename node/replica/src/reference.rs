@@ -124,6 +124,11 @@ impl Reference {
 }
 
 impl Replica {
+    /// Makes the node refuse its clients' proposals as if others had used up its limit, or ends that.
+    pub fn refuse_proposals(&mut self, refuses: bool) {
+        self.consensus.limit_proposals(if refuses { 0 } else { self.config.limits.proposals_max });
+    }
+
     /// The last entry that a read under this node's lease would see now; `None` if it may serve no such read.
     pub fn readable_index(&self, now: Now, room: Room) -> Option<Index> {
         let has_lease = self.refused_entry.is_none() && self.consensus.may_read(now, room).is_ok();

@@ -151,10 +151,14 @@ impl FilesModel {
         self.history.apply(&op, terms, verdict)
     }
 
-    /// Checks that a node which has applied a write to an open file has told its kernel.
-    fn check_pages(&mut self, causes: Causes) -> Result<(), String> {
+    /// Checks that a node which has applied a write to an open file of this connection has told its kernel.
+    fn check_pages(&mut self, connection: u64, causes: Causes) -> Result<(), String> {
         self.stale.retain(|id, _| self.open.contains_key(id) && !causes.fault);
-        match self.stale.iter().find(|(id, position)| **position < self.shown[id.slot.at()]) {
+        match self
+            .stale
+            .iter()
+            .find(|(id, position)| id.connection == connection && **position < self.shown[id.slot.at()])
+        {
             Some((id, _)) => Err(format!("the kernel keeps old pages of the file that {id} has opened")),
             None => Ok(()),
         }
@@ -221,7 +225,7 @@ impl Model for FilesModel {
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         self.waiting.remove(&id);
         self.check_deadlocks(causes)?;
-        self.check_pages(causes)?;
+        self.check_pages(id.connection, causes)?;
 
         let call = &self.calls[&id];
         match reply {

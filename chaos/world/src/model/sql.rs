@@ -328,6 +328,9 @@ impl Model for SqlModel {
 
         let reply = reply.clone().into_sql();
         if let Err(Error::Unknown { id: commit }) = reply {
+            if self.history.preparations.contains(&commit) {
+                return Err(format!("its unknown outcome names {commit}, which can't commit it"));
+            }
             self.unresolved.push(commit);
             return Ok(());
         }

@@ -141,6 +141,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
             writeset_piece_bytes: None,
             writeset_bytes_max: None,
             proposals_max: None,
+            busy_per_mille: None,
             budget_bytes: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },

@@ -101,8 +101,9 @@ fn tighten_limits(plan: &mut Plan) {
 
     limits.proposals_max = *draws.pick(&[None, Some(1), Some(2)]);
     limits.writeset_bytes_max = *draws.pick(&[None, Some(1500)]);
-    limits.writeset_piece_bytes = *draws.pick(&[None, Some(16)]);
+    limits.writeset_piece_bytes = *draws.pick(&[None, None, Some(1), Some(16)]);
     limits.purge_interval_ms = *draws.pick(&[None, Some(200)]);
+    limits.busy_per_mille = (limits.proposals_max == Some(2)).then_some(150);
 }
 
 fn add_shortages(plan: &mut Plan) {

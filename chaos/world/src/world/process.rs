@@ -318,6 +318,7 @@ impl World {
         if let Some(measurement) = self.measure_disk(slot) {
             self.take(slot, now, measurement);
         }
+        self.draw_busy(slot);
         let lent = self.hosts[slot.at()].sql_step.take();
         let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
         let mut out = std::mem::take(&mut self.out);
@@ -367,6 +368,15 @@ impl World {
         if host.sql_step.is_some() {
             self.work_soon(slot);
         }
+    }
+
+    /// Draws whether the node refuses proposals until its next flush.
+    fn draw_busy(&mut self, slot: Slot) {
+        let Some(per_mille) = self.plan.limits.proposals_max.and(self.plan.limits.busy_per_mille) else {
+            return;
+        };
+        let is_busy = !self.ending && self.draws(slot, "busy").chance(per_mille);
+        self.hosts[slot.at()].machine.iter_mut().for_each(|machine| machine.refuse_proposals(is_busy));
     }
 
     fn look_after_apply(&mut self, slot: Slot) {

@@ -13,6 +13,10 @@ pub(super) const GROUPS_IN_FLIGHT_MAX: usize = 2;
 const PATIENCE_TICKS: u32 = 20;
 
 impl Member {
+    pub fn limit_proposals(&mut self, max: usize) {
+        self.group.origin.max = max;
+    }
+
     pub fn propose(&mut self, now: Now, room: Room, op: Bytes) -> Result<ProposalId, Refusal> {
         if !self.started() {
             return Err(Refusal::NotStarted);

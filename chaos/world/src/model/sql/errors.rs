@@ -39,7 +39,7 @@ impl SqlModel {
         match pending.command {
             Command::Run(_, Via::Counting) => session.variable = None,
             // A procedure can be stopped after its statement has succeeded.
-            Command::Run(_, Via::Call) if code == INTERRUPTED && (session.is_killed || causes.low_memory) => {
+            Command::Run(_, Via::Call) if code == INTERRUPTED && (session.is_killed || causes.fault) => {
                 session.is_in_doubt = true;
                 return Ok(());
             }

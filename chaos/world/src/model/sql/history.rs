@@ -40,6 +40,8 @@ pub struct History {
     pub pending: BTreeMap<RequestId, Pending>,
     /// For each operation in the log: true if it was done, and false if it was refused or has only prepared a commit.
     pub verdicts: BTreeMap<ProposalId, bool>,
+    /// The operations in the log that have only prepared a commit.
+    pub preparations: BTreeSet<ProposalId>,
     pub holders: Holders,
     /// The tables that each piece writes.
     pieces: BTreeMap<Seqno, Vec<TableId>>,
@@ -56,6 +58,7 @@ impl History {
             states: vec![Rows::new()],
             pending: BTreeMap::new(),
             verdicts: BTreeMap::new(),
+            preparations: BTreeSet::new(),
             holders: Holders::default(),
             pieces: BTreeMap::new(),
         }
@@ -77,6 +80,7 @@ impl History {
                 self.pieces.insert(*seqno, self.written_tables(&op));
             }
 
+            self.preparations.extend(is_preparation(&op).then_some(commit.op.id));
             let is_done = matches!(verdict, Verdict::Done { .. }) && !is_preparation(&op);
             self.verdicts.insert(commit.op.id, is_done);
             if is_done {

@@ -73,9 +73,13 @@ impl Execution {
     /// Runs one more statement. `None` if its answer is not the client's.
     fn then(&self, executed: &Executed, committed: &Rows, isolation: Isolation) -> Option<Execution> {
         let statement = &executed.statement;
-        let (answer, written) = statement.run(&self.over(committed));
-        if executed.answer.as_ref().is_some_and(|heard| *heard != answer) {
-            return None;
+        let seen = self.over(committed);
+        let (answer, written) = statement.run(&seen);
+        match (&executed.answer, &answer) {
+            // If another node has taken a unique value, an UPDATE can fail in two ways. The order of its rows decides.
+            (Some(Answer::Error(_)), Answer::Error(_)) if has_duplicates(&seen) => {}
+            (Some(heard), _) if *heard != answer => return None,
+            _ => {}
         }
 
         let mut next = self.clone();
