@@ -24,6 +24,8 @@ pub struct Host {
     pub machine: Option<Box<Outlined<Replica>>>,
     /// The slice of a SQL session that the machine has lent. It comes back in the next flush.
     pub sql_step: Option<Outlined<Box<plait_replica::SqlStep>>>,
+    /// The last time at which the node began a flush while it took itself for cut off.
+    pub cut_off_ns: u64,
     pub clock: Clock,
     pub disk: SimDisk,
     pub kv: SimKv,
@@ -120,6 +122,7 @@ impl Host {
             life: 0,
             machine: None,
             sql_step: None,
+            cut_off_ns: 0,
             clock,
             disk: SimDisk::default(),
             kv: SimKv::default(),

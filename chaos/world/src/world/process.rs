@@ -319,8 +319,12 @@ impl World {
             self.take(slot, now, measurement);
         }
         self.draw_busy(slot);
-        let lent = self.hosts[slot.at()].sql_step.take();
-        let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
+        let host = &mut self.hosts[slot.at()];
+        let Some(machine) = &mut host.machine else { return };
+        if machine.is_cut_off(now) {
+            host.cut_off_ns = self.now_ns;
+        }
+        let lent = host.sql_step.take();
         let mut out = std::mem::take(&mut self.out);
         let work = || {
             if let Some(mut step) = lent {

@@ -106,7 +106,7 @@ impl World {
         }
         if let Reply::Store(Err(error @ Error::NotPrimary { .. })) = reply
             && waited_ns < self.limits.lease_timeout.as_nanos() as u64 / 2
-            && self.expects_lease(id.slot)
+            && self.expects_lease(id.slot, waited_ns)
         {
             return self
                 .judge
@@ -130,10 +130,10 @@ impl World {
         Ok(())
     }
 
-    /// Returns whether a node reads under leases, and has no reason to give up waiting for one.
-    fn expects_lease(&self, slot: Slot) -> bool {
+    /// Returns whether a node reads under leases, and has had no reason to give up waiting for one in the last `waited_ns`.
+    fn expects_lease(&self, slot: Slot, waited_ns: u64) -> bool {
         let host = &self.hosts[slot.at()];
-        let is_in_touch = host.machine.as_ref().is_some_and(|it| !it.is_cut_off(host.clock.now(self.now_ns)));
+        let is_in_touch = host.cut_off_ns + waited_ns < self.now_ns;
         let has_started =
             self.look_at(slot).is_some_and(|look| look.status.leader.is_some() || host.caught_up);
         is_in_touch
