@@ -91,7 +91,6 @@ impl Bug {
     /// does not count, because it does not prove that the listed checks work.
     pub fn must_be_seen_by(self) -> &'static [&'static str] {
         use order::Bug as O;
-        use store::Bug as S;
         match self {
             Bug::World(WorldBug::NoSync) => &["ack"],
             Bug::World(WorldBug::ClockStandsStill | WorldBug::ClockReadBefore) => &["lease"],
@@ -170,45 +169,7 @@ impl Bug {
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
             Bug::Files(files::Bug::OwnerWithoutNode | files::Bug::AppendAtOldEnd) => &["model"],
             Bug::Files(_) => &["files"],
-            Bug::Store(bug) => match bug {
-                S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
-                    &["count", "total", "list", HISTORY]
-                }
-                S::ReadKeysDropped | S::RangesDropped => &["skew", "orders", HISTORY],
-                S::TombstonesForgotten => &["checkpoint", "linear"],
-                S::HashOrder | S::ClockRead => &["chain", "twin"],
-                S::IdMarkLost | S::IdsInterleaved => &["ids"],
-                // If the first row is still there, the second one is refused as a duplicate.
-                S::DenseBlocksOverlap => &["ids", "defect"],
-                S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
-                S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
-                S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
-                S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
-                S::RowGrantedEarly => &["queue"],
-                S::ParentNotCertified => &["orders"],
-                S::LockNotFenced | S::TableLockNotCertified => &["count"],
-                S::PurgedUnderOthers => &["horizon"],
-                S::RemovalNotExported => &["checkpoint"],
-                S::GrowthNotCertified => &["memory"],
-                // The node gives another verdict than the others, or its count falls below zero.
-                S::ImportForgetsIndexes | S::ImportForgetsDefaults => &["chain", "panic", "memory"],
-                S::EditNotCertified | S::RenameHalfDone => &["objects"],
-                S::AgreedByTwo => &["refused"],
-                S::NewRowPassedOver => &["missed", "gaps"],
-                S::MissedKeyNotCertified => &["missed"],
-                S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
-                S::FailedStatementStays
-                | S::VictimStaysOpen
-                | S::ResetKeepsTransaction
-                | S::SnapshotMovesPastScan
-                | S::SavepointKeepsRewrite
-                | S::ImplicitCommitDenied
-                | S::PreparationTakenForCommit
-                | S::ExpiredStatementStays => &["model"],
-                S::ReplayBlind => &["total"],
-                S::RefusedKeepsResult => &["outcome"],
-                S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
-            },
+            Bug::Store(bug) => checks_of_store(bug),
         }
     }
 
@@ -304,6 +265,49 @@ impl Bug {
     /// True if this build contains the bug.
     pub fn built(self) -> bool {
         matches!(self, Bug::World(_)) || cfg!(feature = "zoo")
+    }
+}
+
+fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
+    use store::Bug as S;
+    match bug {
+        S::LastSeenAtCommit | S::SameOriginSkipped | S::CertWindowOffByOne => {
+            &["count", "total", "list", HISTORY]
+        }
+        S::ReadKeysDropped | S::RangesDropped => &["skew", "orders", HISTORY],
+        S::TombstonesForgotten => &["checkpoint", "linear"],
+        S::HashOrder | S::ClockRead => &["chain", "twin"],
+        S::IdMarkLost | S::IdsInterleaved => &["ids"],
+        // If the first row is still there, the second one is refused as a duplicate.
+        S::DenseBlocksOverlap => &["ids", "defect"],
+        S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
+        S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
+        S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
+        S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
+        S::RowGrantedEarly => &["queue"],
+        S::ParentNotCertified => &["orders"],
+        S::LockNotFenced | S::TableLockNotCertified => &["count"],
+        S::PurgedUnderOthers => &["horizon"],
+        S::RemovalNotExported => &["checkpoint"],
+        S::GrowthNotCertified => &["memory"],
+        // The node gives another verdict than the others, or its count falls below zero.
+        S::ImportForgetsIndexes | S::ImportForgetsDefaults => &["chain", "panic", "memory"],
+        S::EditNotCertified | S::RenameHalfDone => &["objects"],
+        S::AgreedByTwo => &["refused"],
+        S::NewRowPassedOver => &["missed", "gaps"],
+        S::MissedKeyNotCertified => &["missed"],
+        S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
+        S::FailedStatementStays
+        | S::VictimStaysOpen
+        | S::ResetKeepsTransaction
+        | S::SnapshotMovesPastScan
+        | S::SavepointKeepsRewrite
+        | S::ImplicitCommitDenied
+        | S::PreparationTakenForCommit
+        | S::ExpiredStatementStays => &["model"],
+        S::ReplayBlind => &["total"],
+        S::RefusedKeepsResult => &["outcome"],
+        S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
     }
 }
 
