@@ -17,7 +17,7 @@ pub struct Transaction {
     pub commit: &'static str,
 }
 
-/// The implicit commits have no reason of their own to fail, so their outcome is that of the transaction.
+/// The implicit commits have the outcome of their transaction, unless their error says that it is committed.
 pub const TRANSACTIONS: [Transaction; 6] = [
     Transaction { begin: "BEGIN", commit: "COMMIT" },
     Transaction { begin: "SET autocommit = 0", commit: "COMMIT" },
@@ -133,6 +133,13 @@ impl Attempt {
         let before = State::initial(write, *base);
         let Some(commit) = self.commit_results.first() else {
             return self.write_outcome().allows(before.clone(), before.after(write, rows));
+        };
+
+        let commit = match commit {
+            Outcome::Refused(error) if error.contains("the transaction is committed") => {
+                &Outcome::Acknowledged
+            }
+            other => other,
         };
 
         let mut pending = before.clone();
