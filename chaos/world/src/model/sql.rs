@@ -256,7 +256,8 @@ impl Model for SqlModel {
     }
 
     fn may_wait(&self, _id: RequestId) -> bool {
-        self.generator.locks_tables()
+        // A commit that travels row by row keeps its locks for many round trips, and others queue behind it.
+        self.generator.locks_tables() || self.limits.writeset_piece_bytes == Some(1)
     }
 
     fn kill(&mut self, draws: &mut Draws) -> Option<(u64, Kill)> {
