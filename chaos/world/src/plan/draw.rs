@@ -65,7 +65,7 @@ pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     Some(Plan { profile: profile.to_owned(), ..plan })
 }
 
-/// Like [`draw`], but the default profile has neither generated workloads nor their tiny limits, so any workload fits it.
+/// Like [`draw()`], but the default profile has neither generated workloads nor their tiny limits, so any workload fits it.
 pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
     let kinds = kinds(seed);
     // `KV_ROT` needs an existing checkpoint to damage, so write checkpoints more often when it is enabled.
