@@ -51,8 +51,8 @@ pub(crate) struct Client {
     pub caught_up: bool,
     /// The most recent proposal made by the current request.
     ordered: Option<ProposalId>,
-    /// This node's applied position at the time of the last proposal (`ordered`).
-    ordered_at: Seqno,
+    /// The last proposal, even one that only prepares a commit, with this node's applied position at that time.
+    last_proposal: Option<(ProposalId, Seqno)>,
     /// This node's applied position when the session's transaction or request began.
     began_at: Seqno,
     /// The time at which the last request came, or was answered.
@@ -109,7 +109,7 @@ impl Sessions {
     /// for that proposal.
     pub fn proposed_at(&self, id: ProposalId) -> Option<Seqno> {
         let client = self.clients.get(&self.ordering.session_of(id)?)?;
-        (client.ordered == Some(id)).then_some(client.ordered_at)
+        client.last_proposal.filter(|(last, _)| *last == id).map(|(_, at)| at)
     }
 
     pub fn new(max: usize) -> Sessions {
@@ -252,7 +252,7 @@ impl Replica {
                 doing: Doing::Nothing,
                 caught_up: false,
                 ordered: None,
-                ordered_at: Seqno::ZERO,
+                last_proposal: None,
                 began_at: Seqno::ZERO,
                 since: now.mono,
                 began: now.mono,

@@ -105,7 +105,7 @@ impl Replica {
         if !client.session.is_preparing() {
             client.ordered = Some(proposal);
         }
-        client.ordered_at = self.rooms.store.state.applied();
+        client.last_proposal = Some((proposal, self.rooms.store.state.applied()));
 
         let ticket = client.ticket;
         self.observe(|| Observation::Proposed { id: proposal, ticket });
