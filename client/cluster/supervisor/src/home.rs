@@ -244,8 +244,16 @@ pub fn names(home: &Path) -> Vec<String> {
 
 /// Makes a directory that only its owner can enter.
 pub fn make_dir(path: &Path) -> Res<()> {
-    let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
-    made.map_err(|e| Fail::file("make", path, &e))
+    let make = || -> std::io::Result<()> {
+        let path = std::path::absolute(path)?;
+        let missing = path.ancestors().take_while(|path| !path.exists()).count();
+        DirBuilder::new().recursive(true).mode(0o700).create(&path)?;
+
+        // A node's synced files are worth nothing if a power cut takes a directory above them.
+        let mut readable = path.ancestors().skip(1).take(missing).flat_map(std::fs::File::open);
+        readable.try_for_each(|parent| parent.sync_all())
+    };
+    make().map_err(|e| Fail::file("make", path, &e))
 }
 
 /// Recursively removes other users' permissions from a directory, skipping `except`. Symbolic links are not
