@@ -196,7 +196,10 @@ impl Session {
             _ => false,
         };
         let action = match request {
-            Request::Begin { isolation } => Action::Begin(Some(isolation)),
+            Request::Begin { isolation } => {
+                self.vars.locked = false;
+                Action::Begin(Some(isolation))
+            }
             Request::Run(steps) => Action::Work(Work::Steps(Steps::new(steps))),
             Request::Commit => Action::Commit,
             Request::Rollback => Action::Rollback,

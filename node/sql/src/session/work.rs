@@ -339,6 +339,17 @@ impl Session {
                 RowLock::Deadlock => return self.failed(job, working, Error::Deadlock, store),
             }
         }
+
+        // The client has not asked for the transaction of `LOCK TABLES … READ`, and takes its writes for committed.
+        if self.vars.locked
+            && self.vars.autocommit
+            && working.own.is_none()
+            && let Some(snapshot) = self.txn.take_if(|txn| txn.has_writes())
+        {
+            working.own = Some(snapshot);
+            working.tries_left = 0;
+        }
+
         let Some(own) = &mut working.own else {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();

@@ -194,6 +194,25 @@ fn a_snapshot_that_is_refused_is_not_acknowledged_first() {
 }
 
 #[test]
+fn autocommit_holds_under_a_lock_for_reading() {
+    let starts = [
+        ("LOCK TABLES t READ", true),
+        ("LOCK TABLES t READ; SELECT * FROM t; SAVEPOINT s", true),
+        ("LOCK TABLES t READ; COMMIT", true),
+        ("LOCK TABLES t READ; BEGIN", false),
+        ("SET autocommit = 0; LOCK TABLES t READ", false),
+    ];
+    for (start, is_committed) in starts {
+        let (mut cluster, mut session) = prepared(start);
+        sql(&mut cluster, &mut session, "INSERT INTO other VALUES (77)").unwrap();
+        sql(&mut cluster, &mut session, "ROLLBACK").unwrap();
+
+        let again = sql(&mut cluster, &mut session, "INSERT INTO other VALUES (77)");
+        assert_eq!(again.err().map(|error| error.code().0), is_committed.then_some(1062), "{start}");
+    }
+}
+
+#[test]
 fn the_newest_rows_are_read_only_under_a_lease() {
     for setting in ["SET innodb_snapshot_isolation = OFF", "SET TRANSACTION ISOLATION LEVEL READ COMMITTED"] {
         let (mut cluster, mut session) = prepared("");
