@@ -77,6 +77,8 @@ struct CacheConnection {
     /// True if the node has a session for it, and no command has given a reason to close that.
     must_stay_open: bool,
     has_lost_session: bool,
+    /// The batch with its last answered write.
+    last_write: Option<BatchId>,
 }
 
 /// A command whose answer was right for the keys that it saw.
@@ -87,6 +89,8 @@ struct CheckedRun {
     session_before: CacheSession,
     /// The batch that commits the keys after the command; `None` if the answer need not wait for any.
     batch: Option<BatchId>,
+    /// The batch with its own changes, if it has made any.
+    written: Option<BatchId>,
     is_quorum_write: bool,
     /// True if it was refused although the keys were within their bounds.
     needs_shortage: bool,
@@ -162,11 +166,14 @@ impl CacheModel {
 
         let Execution { keys, was_refused, uses_async, .. } = execution;
         let is_quorum_write = is_quorum_write(&before, &keys);
+        let is_write = (0..DATABASES).any(|db| before.db(db).changed != keys.db(db).changed);
         self.history.change(run.position, keys)?;
 
+        let written =
+            self.history.last_change(run.position).filter(|_| is_write && session::may_write(&words[0]));
         let batch = self.history.last_change(run.position).filter(|_| is_quorum_write || !uses_async);
         let needs_shortage = was_refused && !self.may_be_full(&before);
-        Ok(CheckedRun { run, words, answer, session_before, batch, is_quorum_write, needs_shortage })
+        Ok(CheckedRun { run, words, answer, session_before, batch, written, is_quorum_write, needs_shortage })
     }
 
     /// Checks that an answer may reach its client now.
@@ -193,6 +200,17 @@ impl CacheModel {
 }
 
 impl CacheConnection {
+    /// Checks the number of followers with which `WAIT` is answered.
+    fn check_wait(&self, followers: i64, history: &History, causes: Causes) -> Result<(), String> {
+        if followers < 2 && !causes.fault {
+            return Err(format!("no fault explains that WAIT counts only {followers} followers"));
+        }
+        if followers > 0 && self.last_write.is_some_and(|batch| !history.is_committed(batch)) {
+            return Err(format!("WAIT counts {followers} followers, but the last write is not committed"));
+        }
+        Ok(())
+    }
+
     /// Assigns a command that has run to the present request.
     fn add(&mut self, checked: CheckedRun) -> Result<(), String> {
         let is_next = match checked.run.woken_by {
@@ -267,6 +285,7 @@ impl Model for CacheModel {
                 if let Some(connection) = id.and_then(|id| self.connections.get_mut(&id.connection)) {
                     connection.has_lost_session |= connection.must_stay_open;
                     connection.must_stay_open = true;
+                    connection.last_write = None;
                 }
                 Ok(())
             }
@@ -283,7 +302,7 @@ impl Model for CacheModel {
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         let connection = self.connections.get_mut(&id.connection).expect("it has sent a request");
-        let ran = std::mem::take(&mut connection.ran);
+        let mut ran = std::mem::take(&mut connection.ran);
         if connection.has_lost_session && !causes.fault {
             return Err("no fault explains that the node has ended the session".to_owned());
         }
@@ -303,6 +322,18 @@ impl Model for CacheModel {
         {
             return Err(format!("{} has not run", describe(words)));
         }
+
+        for (checked, answer) in ran.iter_mut().zip(&answers) {
+            match (&checked.words[0][..], answer) {
+                (b"wait", Answer::Integer(followers)) => {
+                    connection.check_wait(*followers, &self.history, causes)?;
+                    checked.answer = answer.clone();
+                }
+                (b"reset", _) => connection.last_write = None,
+                _ => connection.last_write = checked.written.or(connection.last_write),
+            }
+        }
+
         if answers.iter().ne(ran.iter().map(|it| &it.answer)) {
             return Err(format!("{reply:?} does not have the answers of the commands that have run"));
         }

@@ -256,23 +256,21 @@ impl Model for FilesModel {
     }
 
     fn committed(&mut self, _term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
-        let mut has_changes = false;
+        let mut last_change = None;
         for commit in commits {
             if let RoomVerdict::Files(verdict) = &commit.op.verdict {
                 self.follow(commit, verdict)?;
-                has_changes = true;
+                last_change = Some(commit.op.seqno);
             }
         }
-        if !has_changes {
-            return Ok(());
-        }
+        let Some(seqno) = last_change else { return Ok(()) };
 
         // A node also measures in the middle of an entry.
         if reference.tree().memory_bytes() >= self.memory_bytes_max / 10 * 9 {
             self.memory_full_at = Some(self.history.states.len());
         }
         self.entries.push(reference.index());
-        self.history.publish(reference.tree())
+        self.history.publish(reference.tree(), seqno)
     }
 
     fn shown(&self) -> Option<(Room, Index)> {

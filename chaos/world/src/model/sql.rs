@@ -114,12 +114,12 @@ impl SqlModel {
             self.acknowledged = self.acknowledged.max(shown.unwrap_or_default());
         }
 
-        match &mut session.open {
-            Some(open) if !has_failed => *open = longer,
-            None if !executions.iter().any(|it| it.changes_nothing()) => {
-                return Err("it is acknowledged, but has not committed".to_owned());
-            }
-            _ => {}
+        let must_commit = session.open.is_none() || session.ends_snapshot(&pending.command);
+        if must_commit && !executions.iter().any(|it| it.changes_nothing()) {
+            return Err("it is acknowledged, but has not committed".to_owned());
+        }
+        if session.open.is_some() && !has_failed {
+            session.open = Some(longer);
         }
         Ok(())
     }
@@ -199,7 +199,8 @@ impl SqlModel {
 
         match (is_get, says_yes, held_at) {
             (true, true, _) if held_at.is_some() != pending.committed_as.is_some() => {
-                session.locks.push(lock)
+                session.locks.push(lock);
+                session.late_locks.extend(held_at.is_none().then_some(lock));
             }
             (true, false, None) if self.history.holders.may_be_taken(lock) => {}
             (false, true, Some(at)) => drop(session.locks.remove(at)),
@@ -237,7 +238,7 @@ impl SqlModel {
 
         let found = (reply.in_transaction, reply.autocommit);
         let expected = (session.open.is_some(), session.autocommit);
-        if found != expected {
+        if found != expected && !session.ends_snapshot(&pending.command) {
             return Err(format!(
                 "the flags for an open transaction and for autocommit are {found:?}, and not {expected:?}"
             ));
@@ -294,17 +295,21 @@ impl Model for SqlModel {
         let session = self.sessions.get_mut(&id.connection).expect("the connection is open");
         let oldest = self.acknowledged;
         session.begin_implicitly(&command);
+        if session.open.as_ref().is_none_or(|it| it.oldest.is_none()) {
+            session.late_locks.clear();
+        }
         session.has_called |= matches!(command, Command::Run(_, Via::Call));
 
+        let ends_snapshot = session.ends_snapshot(&command);
+        let executed =
+            |it: &Statement| Executed { statement: it.clone(), answer: None, oldest, newest: usize::MAX };
         let uncommitted = match (&command, &mut session.open) {
             (Command::Run(statement, _), None) if statement.table != TEMPORARY => {
-                let executed =
-                    Executed { statement: statement.clone(), answer: None, oldest, newest: usize::MAX };
-                Some(Transaction::new(session.mode).with(executed))
+                Some(Transaction::new(session.mode).with(executed(statement)))
             }
-            (Command::Run(..), Some(open)) => {
+            (Command::Run(statement, _), Some(open)) => {
                 open.oldest.get_or_insert(oldest);
-                None
+                ends_snapshot.then(|| open.with(executed(statement)))
             }
             _ => session.open.clone().filter(|_| session.is_committed_by(&command)),
         };
@@ -315,7 +320,7 @@ impl Model for SqlModel {
             committed_as: None,
             has_committed_rows: false,
             has_changed_definition: false,
-            locks: session.locks.clone(),
+            locks: session.locks.iter().copied().filter(|it| !session.late_locks.contains(it)).collect(),
             earlier_parts: Vec::new(),
             answers: Default::default(),
         };
@@ -345,6 +350,8 @@ impl Model for SqlModel {
 
         let mut session = self.sessions.remove(&id.connection).expect("the connection is open");
         let found = self.finished(&mut session, &mut pending, reply, causes);
+        // The snapshot stays if the statement has written no row.
+        session.is_in_doubt |= session.ends_snapshot(&pending.command);
         self.sessions.insert(id.connection, session);
         found.map_err(|why| format!("{:?}: {why}", pending.command.request()))
     }

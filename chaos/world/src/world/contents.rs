@@ -26,6 +26,8 @@ pub struct SimContents {
     kept: BTreeSet<Digest>,
     /// True from a flipped bit until the next scrub.
     pub has_unknown_damage: bool,
+    /// The chunks in which a bit has flipped.
+    rotten: BTreeSet<Digest>,
 }
 
 impl SimContents {
@@ -34,18 +36,25 @@ impl SimContents {
         SimContents {
             memory: self.memory.copied(),
             kept: self.kept.clone(),
+            rotten: self.rotten.clone(),
             has_unknown_damage: self.has_unknown_damage,
             ..SimContents::default()
         }
     }
 
-    /// Opens the storage for a new process. Fails if a kept chunk is gone.
+    /// Opens the storage for a new process. Fails if a kept chunk is gone, or if a torn one counts as stored.
     pub fn open(&mut self) -> Result<(), String> {
         self.set_faults(false, false);
         let (packs, _) =
             Packs::open(Box::new(self.memory.clone()), BOUNDS).expect("files in memory can be read");
         self.asked.clear();
         let reader = self.packs.insert(packs).reader();
+
+        let is_torn = |name: &Digest| !self.rotten.contains(name) && reader.stored(name).is_err();
+        if reader.names().iter().filter(|name| !self.kept.contains(name)).any(is_torn) {
+            return Err("a chunk counts as stored, but can't be read".to_owned());
+        }
+
         match self.kept.iter().filter(|name| reader.whole(name).is_err()).count() {
             0 => Ok(()),
             gone => Err(format!(
@@ -148,6 +157,7 @@ impl SimContents {
         self.memory.flip(pack, at, draws.below(8) as u8);
         self.kept.remove(name);
         self.asked.values_mut().for_each(|asked| asked.retain(|asked| asked != name));
+        self.rotten.insert(*name);
         self.has_unknown_damage = true;
         Some((pack, at))
     }

@@ -216,6 +216,8 @@ impl<'a> Execution<'a> {
                 self.session.name = Some(words[2].clone());
                 status("OK")
             }
+            // The answer depends on the followers, and is checked when it leaves.
+            b"wait" if self.run.door == Door::Primary => return Ok(()),
             b"spop" => self.pop_members(words, found),
             name if name.starts_with(b"eval") || name.starts_with(b"fcall") => {
                 return self.check_script(words, found);

@@ -22,7 +22,7 @@ const NOT_DRAWN: &[(&str, &str)] = &[
     ("the simulator's clients have no login", "auth acl|whoami acl|dryrun acl|log"),
     (
         "it describes the program or one node",
-        "command info role time lastsave lolwut memory latency slowlog module wait acl|cat config|resetstat client|id \
+        "command info role time lastsave lolwut memory latency slowlog module acl|cat config|resetstat client|id \
          client|info client|list client|setinfo client|no-evict script|exists function|stats function|list",
     ),
     (

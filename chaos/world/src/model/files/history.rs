@@ -1,7 +1,7 @@
 //! Keeps the model's state after each entry of the log, and compares verdicts, answers and whole trees with it.
 
 use super::oracle::{Chunks, Done, Inode, Oracle, require};
-use plait_base::{Bytes, Slot};
+use plait_base::{Bytes, Seqno, Slot};
 use plait_replica::tree::{Answer, Change, Entry, Errno, Ino, Kind, Op, Part, Query, Space, Terms, Tree};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -17,13 +17,20 @@ pub struct History {
     pub chunks: Chunks,
     /// The place of each name in listings. The tree chooses it, and must then keep it.
     pub cookies: BTreeMap<Bytes, u64>,
+    /// The last operation of the last entry.
+    seqno: Seqno,
 }
 
 impl History {
     pub fn new() -> History {
         let now = Oracle::new();
-        let mut history =
-            History { states: vec![now.clone()], now, chunks: Chunks::new(), cookies: BTreeMap::new() };
+        let mut history = History {
+            states: vec![now.clone()],
+            now,
+            chunks: Chunks::new(),
+            cookies: BTreeMap::new(),
+            seqno: Seqno::ZERO,
+        };
 
         let tree = Tree::new();
         (1..=history.now.last_ino).for_each(|ino| history.learn_cookies(Ino(ino), &tree));
@@ -45,7 +52,8 @@ impl History {
     }
 
     /// Ends an entry of the log, and compares the state with that of `tree`.
-    pub fn publish(&mut self, tree: &Tree) -> Result<(), String> {
+    pub fn publish(&mut self, tree: &Tree, seqno: Seqno) -> Result<(), String> {
+        let previous = std::mem::replace(&mut self.seqno, seqno);
         let is_full = self.states.len().is_multiple_of(FULL_COMPARISON_ENTRIES);
         let before = &self.states[self.states.len() - 1].inodes;
         let after = &self.now.inodes;
@@ -68,12 +76,17 @@ impl History {
             if let Ok(inode) = self.now.inode(ino) {
                 queries.extend(inode.xattrs.keys().map(|name| Query::Xattr { ino, name: name.clone() }));
             }
+            for inode in self.states.iter().rev().take(2).filter_map(|state| state.inode(ino).ok()) {
+                queries.extend(
+                    inode.entries.keys().map(|name| Query::Lookup { parent: ino, name: name.clone() }),
+                );
+            }
         }
         if is_full {
             queries.push(Query::Space);
         }
         for query in queries {
-            self.find(self.states.len() - 1, &query, &tree.ask(&query).0)?;
+            self.check_query(&query, tree, previous)?;
         }
 
         for slot in Slot::ALL {
@@ -84,6 +97,21 @@ impl History {
         }
         if is_full && !tree.chunks().eq(self.now.chunks()) {
             return Err("the tree refers to other chunks than the model".to_owned());
+        }
+        Ok(())
+    }
+
+    /// Checks the tree's answer. If it has changed since the `previous` entry, a reader must wait until the change is stable.
+    fn check_query(&self, query: &Query, tree: &Tree, previous: Seqno) -> Result<(), String> {
+        let (found, awaited) = tree.ask(query);
+        self.find(self.states.len() - 1, query, &found)?;
+
+        let before = &self.states[self.states.len() - 2];
+        // Free space is not promised to be linearizable.
+        if awaited <= previous && *query != Query::Space && !self.allows(before, query, &found) {
+            return Err(format!(
+                "{query:?} has changed to {found:?} after {previous}, but waits only for {awaited}"
+            ));
         }
         Ok(())
     }

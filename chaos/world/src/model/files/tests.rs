@@ -56,7 +56,7 @@ impl Bench {
 
     fn publish(&mut self) {
         self.tree.publish();
-        self.model.history.publish(&self.tree).unwrap();
+        self.model.history.publish(&self.tree, Seqno(self.seqno)).unwrap();
     }
 
     /// Does a node's own work, and returns its session.

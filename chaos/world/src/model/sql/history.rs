@@ -52,6 +52,14 @@ fn is_preparation(op: &Op) -> bool {
         || matches!(op, Op::Create(def) if def.name == named::TABLE)
 }
 
+/// Returns whether a commit is certified against the table of locks. One in pieces is taken to be.
+fn is_fenced(op: &Op, store: &Store) -> bool {
+    match op {
+        Op::WriteSet(set) => set.tables.iter().any(|table| store.name_of(table.0) == Some(named::TABLE)),
+        _ => matches!(op, Op::Assemble(_)),
+    }
+}
+
 impl History {
     pub fn new() -> History {
         History {
@@ -147,6 +155,9 @@ impl History {
         } else if matches!(op, Op::WriteSet(_) | Op::Add(_) | Op::Assemble(_)) {
             let tables: Vec<usize> = (0..TABLES).filter(|it| names.contains(&&*stored_name(*it))).collect();
             self.holders.commit(id.connection, &pending.locks, &tables)?;
+            if !pending.locks.is_empty() && !is_fenced(op, store) {
+                return Err("commits under a lock, but the log can't tell whether it still has it".to_owned());
+            }
             pending.has_committed_rows = true;
             Some(pending.uncommitted.take().ok_or("commits rows, but has no transaction to commit")?)
         } else {

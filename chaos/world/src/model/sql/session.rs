@@ -2,7 +2,7 @@
 
 use super::command::Command;
 use super::locks::Lock;
-use super::rows::{Answer, Rows, Statement};
+use super::rows::{Answer, Rows, Statement, TEMPORARY};
 use super::transaction::{Mode, Savepoint, Transaction};
 use plait_sql::Isolation;
 
@@ -23,6 +23,8 @@ pub struct SessionState {
     pub temporary: Option<Rows>,
     /// Each lock stands here as often as it was taken.
     pub locks: Vec<Lock>,
+    /// The locks that are newer than the open transaction's snapshot, and so do not fence it.
+    pub late_locks: Vec<Lock>,
     is_locked_for_reading: bool,
     /// True once the procedure may have prepared a statement, whose number the client does not know.
     pub has_called: bool,
@@ -47,6 +49,7 @@ impl Default for SessionState {
             variable: Some(0),
             temporary: None,
             locks: Vec::new(),
+            late_locks: Vec::new(),
             is_locked_for_reading: false,
             has_called: false,
             is_killed: false,
@@ -65,6 +68,12 @@ impl SessionState {
             Command::Autocommit(is_on) => *is_on && !self.autocommit,
             _ => false,
         }
+    }
+
+    /// Returns whether the command must commit its writes, although `LOCK TABLES … READ` has begun a transaction.
+    pub fn ends_snapshot(&self, command: &Command) -> bool {
+        let writes = matches!(command, Command::Run(it, _) if it.writes() && it.table != TEMPORARY);
+        writes && self.is_locked_for_reading && self.autocommit && self.open.is_some()
     }
 
     pub fn has_locked_tables(&self) -> bool {
