@@ -344,6 +344,7 @@ impl Session {
         if self.vars.locked
             && self.vars.autocommit
             && working.own.is_none()
+            && job.replay.is_none()
             && let Some(snapshot) = self.txn.take_if(|txn| txn.has_writes())
         {
             working.own = Some(snapshot);
