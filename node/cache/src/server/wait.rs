@@ -242,6 +242,8 @@ impl Cx<'_> {
     /// Begins to watch a key. If the key has expired, removes it first.
     pub(crate) fn watch(&mut self, key: &[u8]) {
         self.exists(key);
+        // That removal concerns only those who have watched the key before.
+        self.server.wake(self.cache, Some(self.client), self.now);
         self.server.watch(self.cache, self.client, key);
     }
 }
