@@ -427,6 +427,7 @@ fn the_fields_of_the_real_services_are_kept() {
 
 /// This is slow on a busy machine, because a benchmark first waits up to 30 s for a quiet one.
 #[test]
+#[ignore = "nightly"]
 fn the_fields_of_the_benchmarks_are_kept() {
     if ["mariadbd", "redis-server", "sysbench"].into_iter().all(need::on_path) {
         check_story(&stories::BENCH);
