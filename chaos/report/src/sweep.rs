@@ -93,7 +93,7 @@ fn differences(groups: &[Value]) -> String {
         };
         paragraph(
             &capital(&group["state"]).replace('-', " "),
-            &format!("{}.{example}", prose(&group["effect"])),
+            &format!("{}. {}{example}", prose(&group["effect"]), prose(&group["advice"])),
         )
     };
     let all: String = groups.iter().map(group).collect();
@@ -186,6 +186,7 @@ pub(crate) fn page(sweep: &Value) -> String {
     let findings: String = list(&sweep["findings"]).iter().enumerate().map(finding).collect();
     let (usual, differences) =
         (paragraph("The usual effect", &measures(&sweep["usual"])), differences(list(&sweep["differences"])));
+    let varying = paragraph("Values that vary without a fault", &measures(&sweep["varying"]));
     let late = items("The order is stored only after its run", &sweep["stored_late"]);
     let doubts = items("What the sweep could not see", &sweep["doubts"]);
     let unconfirmed = items(
@@ -201,7 +202,7 @@ pub(crate) fn page(sweep: &Value) -> String {
 <h1><span class=\"verdict-{verdict}\">{word}:</span> {sentence}.</h1>
 <p>Cases: {tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried.
 Outside this sweep: {outside}.</p>
-{usual}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
+{usual}{varying}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
 <p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a failure that the request can't have.</p>
 {grid}</section>
 {unconfirmed}{late}</body></html>\n"

@@ -112,7 +112,11 @@ fn sequelize() {
     finds(served("retry sequelize", &[]), "lost", "conflict");
     finds(served("hook sequelize", &["--check", notified]), "check", "conflict");
     finds(served("pool sequelize-6.3", &[]), "stuck", "conflict");
-    spares(served("pool sequelize", &[]));
+    // The newer pool has no leak, but keeps a connection that has become read-only.
+    if let Some(swept) = served("pool sequelize", &[]) {
+        assert_eq!(failures(&swept, "harmful"), ["read-only"].into(), "{swept:#}");
+        assert!(list(&swept["doubts"]).is_empty(), "{swept:#}");
+    }
 }
 
 #[test]

@@ -123,6 +123,23 @@ $programs = [
         $redis()->del('lock');
     },
 
+    'lock-wait' => function () use ($retry, $send, $store, $debit): void {
+        $db = $send('BEGIN');
+        $retry(fn () => array_map($db->query(...), [$store, $debit]), fn ($error) => $error->getCode() === 1205);
+        $db->commit();
+    },
+    'renamed' => function () use ($connect, $order): void {
+        $db = $connect();
+        $old = $db->execute_query('SELECT name, qty FROM ledger')->fetch_column();
+        $db->query("INSERT INTO orders (name) VALUES ('$order')");
+        try {
+            $db->execute_query('UPDATE orders SET name = ? WHERE id = ?', ["$old $order", $db->insert_id]);
+        } catch (mysqli_sql_exception) {
+            $connect()->query("INSERT INTO orders (name) VALUES ('$order')");
+        }
+    },
+    'elsewhere' => fn () => [$redis()->rPush('orders', $order), $connect('OTHER_SQL')->query('DO SLEEP(0.1)')],
+
     'transfer' => fn () => $send(...$atomic($debit, $credit)),
     'retried-transfer' => fn () => $retry(fn () => $send(...$atomic($debit, $credit))),
     'half-transfer' => fn () => $send($debit, $credit),

@@ -56,7 +56,10 @@ fn each_way_to_commit_gets_its_cases() {
         let swept = verdict(&sweep(&cluster, name, &[]), 1);
         assert_eq!(swept["findings"][0]["harm"], "doubled", "{name}");
         assert!(failures(&swept, "harmful").contains("answer-lost"), "{name}: {swept:#}");
-        assert_eq!(swept["doubts"], json!([]), "{name}");
+        // Some of them have made another write before the one that fails.
+        let leftover = json!(["1 effect to review, such as: the command fails, and leaves order_keys +1"]);
+        let is_alone = ["random-key", "sentinel"].contains(&name);
+        assert_eq!(swept["doubts"], if is_alone { json!([]) } else { leftover }, "{name}");
     }
     for name in ["subscriber-2", "subscriber-3"] {
         let swept = verdict(&sweep(&cluster, name, &[]), 3);
@@ -76,6 +79,7 @@ pub fn finds_each_single_fault(cluster: &Cluster) {
         ("time-out", &["--late-by", "20s"], "answer-late", "doubled"),
         ("server-error", &[], "ambiguous-commit", "doubled"),
         ("ignored-conflict", &[], "conflict", "lost"),
+        ("lock-wait", &[], "lock-timeout", "doubled"),
         ("reader", &["--stale-reads"], "stale-read", "lost"),
         ("push", &["--lost-writes"], "write-lost", "lost"),
     ] {
@@ -94,7 +98,9 @@ fn each_fault_finds_the_program_that_only_it_harms() {
     let Some(cluster) = start("sweep-faults") else { return };
     finds_each_single_fault(&cluster);
 
-    verdict(&sweep(&cluster, "reader 'SET wsrep_sync_wait = 1'", &["--stale-reads"]), 0);
+    let waiting = verdict(&sweep(&cluster, "reader 'SET wsrep_sync_wait = 1'", &["--stale-reads"]), 3);
+    assert!(failures(&waiting, "sound").contains("stale-read"));
+    has(&waiting["sentence"], "1 effect to review, such as: the command fails, and leaves order_keys +1");
     verdict(&sweep(&cluster, "push", &[]), 0);
     has(&verdict(&sweep(&cluster, "push", &["--stale-reads"]), 3)["sentence"], "$PLAIT_SQL_READER");
 
@@ -127,16 +133,19 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
     assert_eq!(retried["findings"][0]["effect"], json!(["moved within accounts.balance +20, usually +10"]));
     has(
         &verdict(&sweep(&cluster, "half-transfer", &[]), 3)["sentence"],
-        "fails, and leaves accounts.balance −10, usually +0",
+        "fails, and leaves accounts.balance −10",
     );
     has(&verdict(&sweep(&cluster, "random-amount", &[]), 3)["sentence"], "stock.qty varies");
     has(
-        &verdict(&sweep(&cluster, "mail-in-any-case", &[]), 3)["sentence"],
-        "fails, and leaves order_keys +1; orders +0, usually +1",
+        &verdict(&sweep(&cluster, "mail-in-any-case", &[]), 3)["differences"],
+        "fails, and leaves order_keys +1",
     );
-    verdict(&sweep(&cluster, "session", &[]), 0);
+    assert_eq!(
+        verdict(&sweep(&cluster, "session", &[]), 3)["differences"][0]["effect"],
+        "ignore keys session:?"
+    );
     has(
-        &verdict(&sweep(&cluster, "message", &[]), 3)["sentence"],
+        &verdict(&sweep(&cluster, "message", &[]), 3)["differences"],
         "commits of `PUBLISH mail` +2, usually +1",
     );
 
@@ -153,7 +162,11 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
     let reset = ["--before", "plait sql -e 'DROP TABLE IF EXISTS notes; DELETE FROM jobs'"];
     let finding = verdict(&sweep(&cluster, "migration", &reset), 1)["findings"][0].take();
     assert_eq!((&finding["harm"], &finding["remedy"]), (&json!("stuck"), &json!("")));
-    verdict(&sweep(&cluster, "migration 'IF NOT EXISTS'", &reset), 0);
+    let resumable = verdict(&sweep(&cluster, "migration 'IF NOT EXISTS'", &reset), 3);
+    has(
+        &resumable["sentence"],
+        "1 effect to review, such as: the command fails, and leaves columns of notes +1",
+    );
 }
 
 /// Each program has another form of line in the file, which users keep in Git.
@@ -169,8 +182,13 @@ fn accepted_effects_are_kept() {
     }
 
     for name in ["half-transfer", "random-amount", "mail-in-any-case", "message", "compensation"] {
-        let swept = verdict(&sweep(&cluster, name, &options), 0);
-        let states: BTreeSet<_> = list(&swept["differences"]).iter().map(|it| it["state"].as_str()).collect();
+        // Release 0.3 did not report the first half of a failed order, so the file has no line for that.
+        let is_half_done = ["mail-in-any-case", "message"].contains(&name) && recorded.is_none();
+        let is_new = |it: &&Value| is_half_done && it["effect"] == "the command fails, and leaves orders +1";
+
+        let swept = verdict(&sweep(&cluster, name, &options), if is_half_done { 3 } else { 0 });
+        let groups = list(&swept["differences"]).iter().filter(|it| !is_new(it));
+        let states: BTreeSet<_> = groups.map(|it| it["state"].as_str()).collect();
         assert_eq!(states, [Some("accepted")].into(), "{name}: {swept:#}");
 
         if name == "compensation" {
@@ -184,7 +202,7 @@ fn accepted_effects_are_kept() {
 fn a_compensation_is_no_harm_and_can_be_accepted() {
     let Some(cluster) = start("sweep-accept") else { return };
     let swept = verdict(&sweep(&cluster, "compensation", &[]), 3);
-    assert_eq!(swept["differences"][0]["effect"], "ledger +3, usually +1");
+    assert_eq!(swept["differences"][0]["effect"], "ledger +3, usually +1; ledger.qty: 1, usually -1");
     verdict(&sweep(&cluster, "compensation", &["--accept"]), 0);
 
     let file = cluster.home.join("plait-sweep.accepted");

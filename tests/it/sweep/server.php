@@ -31,10 +31,17 @@ $store = static function () use ($driver, $order, $statements, $host, $port, $us
         $db = new mysqli("p:$host", $user, $password, $name, (int) $port);
         $db->begin_transaction();
     }
-    foreach ($statements as $statement) {
-        $db->prepare($statement)->execute([$order]);
+    try {
+        foreach ($statements as $statement) {
+            $db->prepare($statement)->execute([$order]);
+        }
+        $db->commit();
+    } catch (PDOException | mysqli_sql_exception $error) {
+        // A persistent connection would keep its transaction, and would stay with a read-only server.
+        [['id' => $id]] = [...$db->query('SELECT CONNECTION_ID() AS id')];
+        $db->query(str_contains($error->getMessage(), 'read-only') ? "KILL $id" : 'ROLLBACK');
+        throw $error;
     }
-    $db->commit();
 };
 
 $count();

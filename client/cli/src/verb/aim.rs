@@ -24,6 +24,10 @@ enum What {
     Conflict,
     /// The request gets error 1047 or READONLY, and so do all later requests of its connection
     Refused,
+    /// The write gets error 1290, and so do all later writes of its connection, which stays open
+    ReadOnly,
+    /// The statement gets error 1205, and its transaction stays open
+    LockTimeout,
     /// The server runs the request and answers, and then its node is killed
     Kill,
     /// Makes no fault; ends with 0 if the newest aimed fault, or the named one, has fired, and otherwise with 1
@@ -62,6 +66,8 @@ pub(super) async fn run(ctx: &Ctx, AimArgs { what, text, nth, cache }: AimArgs) 
         What::AmbiguousRollback => Failure::AmbiguousRollback,
         What::Conflict => Failure::Conflict,
         What::Refused => Failure::Refused,
+        What::ReadOnly => Failure::ReadOnly,
+        What::LockTimeout => Failure::LockTimeout,
         What::Kill => Failure::Kill,
         What::Fired => return fired(ctx, text.as_deref()).await,
     };

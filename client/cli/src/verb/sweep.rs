@@ -34,6 +34,9 @@ pub struct SweepArgs {
     /// A shell command that must succeed, for state outside the database
     #[arg(long, value_name = "COMMAND")]
     check_command: Vec<String>,
+    /// Undo each run after the first, so that all begin with the same data; this also undoes other clients' writes
+    #[arg(long)]
+    reset: bool,
     /// A shell command that prepares each run
     #[arg(long, value_name = "COMMAND")]
     before: Option<String>,
@@ -76,6 +79,12 @@ pub struct SweepArgs {
     /// Also write the cases as JUnit's XML
     #[arg(long, value_name = "FILE")]
     junit: Option<PathBuf>,
+    /// Write the verdict and the report to this directory [default: a new one in the cluster's]
+    #[arg(long, value_name = "DIR")]
+    out: Option<PathBuf>,
+    /// Show no values of rows, keys or files, only counts and sums
+    #[arg(long)]
+    no_values: bool,
 }
 
 fn row(name: &str, value: &str) -> String {
@@ -100,6 +109,7 @@ fn to_review(say: &Say, group: &Group) -> String {
     let cases = counted(group.cases.len() as u64, "case");
     let mut text = say.strong(&format!("To review: {}.", group.effect));
     text.extend(group.failure.iter().map(|failure| row(&cases, &format!("such as if {failure}"))));
+    text.extend((!group.advice.is_empty()).then(|| row("advice", &group.advice)));
     text.extend(group.repeat.iter().map(|repeat| row("repeat it", repeat)));
     text + "\n\n"
 }
@@ -134,6 +144,7 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
     );
     text += &row("cases", &cases);
     text.extend((!swept.usual.is_empty()).then(|| row("usual effect", &measures(&swept.usual))));
+    text.extend((!swept.varying.is_empty()).then(|| row("varying", &measures(&swept.varying))));
 
     let heading = "the command fails although its order is stored, so a buyer would order again:";
     text += &listed("unconfirmed", heading, &swept.unconfirmed);
@@ -151,7 +162,11 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
 
     text += &row("not shown", &swept.outside);
     text += &row("ran on", swept.ended.document["services_title"].as_str().unwrap_or_default());
-    text + &row("report", &swept.ended.report.display().to_string())
+    text += &row("report", &swept.ended.report.display().to_string());
+
+    let is_private = std::env::var_os("PLAIT_RUN").is_some_and(|home| swept.ended.report.starts_with(home));
+    text.extend(is_private.then(|| row("", "`plait run` removes it at its end; --out DIR keeps it")));
+    text
 }
 
 pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
@@ -176,6 +191,9 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         time_limit: args.time_limit,
         command_limit: args.command_limit,
         junit: args.junit,
+        reset: args.reset,
+        out: args.out,
+        no_values: args.no_values,
         rubric: None,
     };
     let swept = plait_sweep::sweep(&ctx.control(), &options).await?;

@@ -12,7 +12,7 @@ use plait_project::deploy::GoBack;
 use plait_site::doors::LeaveDoors;
 use plait_site::drill::LetPay;
 use plait_site::scale::Rebalance;
-use plait_sweep::EndCommands;
+use plait_sweep::{EndCommands, Triggers};
 use plait_trial::compare::Discard;
 
 pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
@@ -21,6 +21,7 @@ pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
         LetPay::NAME => entry.undo_as::<LetPay>(ctx).await,
         LeaveDoors::NAME => entry.undo_as::<LeaveDoors>(ctx).await,
         EndCommands::NAME => entry.undo_as::<EndCommands>(ctx).await,
+        Triggers::NAME => entry.undo_as::<Triggers>(ctx).await,
         Rebalance::NAME => entry.undo_as::<Rebalance>(ctx).await,
         Clear::NAME => entry.undo_as::<Clear>(ctx).await,
         Replace::NAME => entry.undo_as::<Replace>(ctx).await,

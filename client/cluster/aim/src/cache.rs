@@ -17,12 +17,15 @@ pub const ASIDE: &str = "plait:aside";
 /// After these commands the server only streams, and the client can't write.
 const STREAMING: &str = "MONITOR PSYNC SYNC";
 /// The beginnings of the keys of Plait's own probe and cron.
-const OWN_KEYS: [&[u8]; 2] = [b"plait:probe:", b"plait:cron"];
+pub const OWN_KEYS: [&[u8]; 2] = [b"plait:probe:", b"plait:cron"];
 /// An aim looks for its words in so many bytes of each argument.
 const MATCHED_BYTES_MAX: usize = 1 << 10;
 /// The news of a node's end takes time, as on a network. If it comes before phpredis has begun to read, that driver
 /// connects again, and waits for an answer to nothing.
 const CLOSE_AFTER: Duration = Duration::from_millis(20);
+
+/// So many values of an answer are recorded.
+const SHOWN_MAX: usize = 6;
 
 const GARBLED: Ending = Ending::Unread(Some("it does not keep to the protocol of Redis"));
 
@@ -82,6 +85,16 @@ fn parts(mut answer: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
 fn yields(answer: &[u8]) -> u64 {
     parts(answer).filter(|(kind, text)| b"$+:,=(".contains(kind) && !matches!(*text, b"" | b"0")).count()
         as u64
+}
+
+/// The beginning of the answer to a `command`.
+fn returned(command: &str, answer: &[u8]) -> String {
+    let values: Vec<&[u8]> =
+        parts(answer).filter(|(kind, _)| b"$+:,=(".contains(kind)).map(|it| it.1).take(SHOWN_MAX).collect();
+    if values.is_empty() {
+        return "nothing".to_owned();
+    }
+    crate::shown_value(command, Some(&String::from_utf8_lossy(&values.join(&b' '))))
 }
 
 impl Tap<'_> {
@@ -229,6 +242,7 @@ impl Tap<'_> {
             yields: yields(&answer),
             is_open: self.multi.is_some(),
             bytes: &answer,
+            returned: self.connection.keeps_answer(kind).then(|| returned(&text, &answer)),
         };
         self.connection.answered(&mut self.link, answered).await?;
         self.link.send_to_client(&answer).await

@@ -37,6 +37,7 @@ pub(crate) struct Answered<'a> {
     /// True if the request's transaction goes on.
     pub is_open: bool,
     pub bytes: &'a [u8],
+    pub returned: Option<String>,
 }
 
 #[derive(Default)]
@@ -62,6 +63,8 @@ pub struct Connection<'a> {
     refuses: Option<(Instant, Option<u64>)>,
     /// The sweep's count of failovers when it was opened.
     failovers: Option<u64>,
+    /// True after an aimed fault of that kind.
+    is_read_only: bool,
 }
 
 impl<'a> Connection<'a> {
@@ -88,11 +91,22 @@ impl<'a> Connection<'a> {
             fired: None,
             refuses: None,
             failovers,
+            is_read_only: false,
         }
     }
 
     pub(crate) fn is_refusing(&self) -> bool {
         self.refuses.is_some()
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.taps.in_sweep(|sweep| self.number <= sweep.read_only_up_to).unwrap_or(self.is_read_only)
+    }
+
+    /// True if the answer to a request of this kind is to be recorded.
+    pub(crate) fn keeps_answer(&self, kind: Kind) -> bool {
+        matches!(kind, Kind::Read | Kind::LockingRead)
+            && self.taps.in_sweep(|it| it.settings.keeps_values) == Some(true)
     }
 
     fn run(&self) -> Option<u64> {
@@ -154,6 +168,10 @@ impl<'a> Connection<'a> {
             Some(Failure::RequestLost) => return Err(Ending::Closed),
             Some(Failure::PipelineLost) => link.mute(),
             Some(Failure::Refused) => self.refuses = Some((Instant::now(), self.run())),
+            Some(Failure::ReadOnly) => {
+                self.is_read_only = true;
+                self.taps.in_sweep(|sweep| sweep.read_only_up_to = self.taps.connections.get());
+            }
             Some(held @ (Failure::Race | Failure::FailoverRace | Failure::WriteLost)) => {
                 self.hold(held).await
             }
@@ -197,6 +215,7 @@ impl<'a> Connection<'a> {
         let Some((mut request, place)) = self.pending.take() else { return (None, None) };
 
         (request.outcome, request.commits) = (answer.outcome.clone(), answer.commits);
+        request.returned.clone_from(&answer.returned);
         (request.yields, request.has_follower) = (answer.yields.min(YIELDS_MAX) as u8, has_follower);
         let place = self.taps.in_sweep(|sweep| sweep.answered(&mut request, place, answer.bytes)).flatten();
         self.follow_transaction(&request, place, answer.is_open);

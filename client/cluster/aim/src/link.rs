@@ -1,5 +1,6 @@
 //! The two sockets of a tapped connection, each with the bytes that have come and are not yet taken.
 
+use crate::upstream::{self, Stream};
 use plait_proto::tls::{Socket, TlsAcceptor};
 use std::io;
 use std::net::SocketAddr;
@@ -60,7 +61,8 @@ impl Inbox {
 
 pub(crate) struct Link<'a> {
     client: Socket<&'a mut TcpStream>,
-    node: TcpStream,
+    node: Box<dyn Stream>,
+    node_address: Option<SocketAddr>,
     pub from_client: Inbox,
     pub from_node: Inbox,
     client_has_left: bool,
@@ -74,7 +76,8 @@ impl Link<'_> {
         let client = Socket::Plain(client);
         Link {
             client,
-            node,
+            node_address: node.peer_addr().ok(),
+            node: Box::new(node),
             from_client,
             from_node: Inbox::default(),
             client_has_left: false,
@@ -83,11 +86,13 @@ impl Link<'_> {
     }
 
     pub fn node_address(&self) -> Option<SocketAddr> {
-        self.node.peer_addr().ok()
+        self.node_address
     }
 
-    /// Makes the handshake of TLS with the client. The node's side stays plain.
+    /// Makes the handshakes of TLS with the node and with the client.
     pub async fn secure(&mut self, acceptor: &TlsAcceptor) -> Step<()> {
+        let plain = std::mem::replace(&mut self.node, Box::new(tokio::io::empty()));
+        self.node = upstream::secure(plain, acceptor).await.map_err(|_| Ending::NodeLeft)?;
         self.client.secure(acceptor, &self.from_client.take_all()).await.map_err(|_| Ending::ClientLeft)
     }
 
@@ -143,7 +148,8 @@ impl Link<'_> {
     }
 
     pub async fn send_to_node(&mut self, bytes: &[u8]) -> Step<()> {
-        self.node.write_all(bytes).await.map_err(|_| Ending::NodeLeft)
+        self.node.write_all(bytes).await.map_err(|_| Ending::NodeLeft)?;
+        self.node.flush().await.map_err(|_| Ending::NodeLeft)
     }
 
     /// Reads meanwhile, because a client may send all of a pipeline before it reads the first answer.

@@ -21,6 +21,9 @@ pub struct Settings {
     pub late_by: Duration,
     /// The user and the password of the session that gives stale reads.
     pub login: [String; 2],
+    /// True if a record has what reads return.
+    #[serde(default)]
+    pub keeps_values: bool,
 }
 
 /// What is to happen in one run.
@@ -48,6 +51,8 @@ pub enum Order {
     Release,
     /// Closes all connections of the cache. One that is held gets its answer first.
     FailOver,
+    /// Lets the connections write again that a case has made read-only.
+    Writable,
 }
 
 /// The doors' state during a run. It ignores the background.
@@ -92,6 +97,8 @@ pub(crate) struct Recorder {
     /// True from a write that is to be lost until the failover. No other client of the cache may learn of it.
     pub is_losing_write: bool,
     pub failovers: u64,
+    /// The SQL connections up to this number refuse writes.
+    pub read_only_up_to: u64,
     /// Its times and its number of requests are filled in when it is asked for.
     pub look: Look,
     /// The connections whose request has no answer yet, each with the time at which it came.
@@ -115,6 +122,7 @@ impl Recorder {
             is_racing: false,
             is_losing_write: false,
             failovers: 0,
+            read_only_up_to: 0,
             look: Look { closed, ..Look::default() },
             waiting: BTreeMap::new(),
             began: Instant::now(),
@@ -128,6 +136,7 @@ impl Recorder {
         let mut record = Record { unread: self.record.unread.clone(), ..Record::default() };
         match order {
             Order::Look => {}
+            Order::Writable => self.read_only_up_to = 0,
             Order::Read => record = self.record.clone(),
             Order::Learn(naming) => self.naming = naming,
             Order::Release => {

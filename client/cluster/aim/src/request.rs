@@ -57,10 +57,14 @@ pub enum Failure {
     WriteLost,
     /// A race, before which the cache forgets the writes of the first run.
     FailoverRace,
+    /// Error 1290 for each later write on the connections that are open. New ones reach a server that writes.
+    ReadOnly,
+    /// Error 1205. Only the statement is undone.
+    LockTimeout,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 13] = [
+    pub const SWEPT: [Failure; 15] = [
         Failure::RequestLost,
         Failure::AnswerLost,
         Failure::Conflict,
@@ -74,6 +78,8 @@ impl Failure {
         Failure::StaleRead,
         Failure::WriteLost,
         Failure::FailoverRace,
+        Failure::LockTimeout,
+        Failure::ReadOnly,
     ];
 
     pub fn is_race(self) -> bool {
@@ -101,6 +107,8 @@ impl Failure {
             Failure::StaleRead => "stale-read",
             Failure::WriteLost => "write-lost",
             Failure::FailoverRace => "failover-race",
+            Failure::ReadOnly => "read-only",
+            Failure::LockTimeout => "lock-timeout",
         }
     }
 }
@@ -200,6 +208,8 @@ pub struct Request {
     pub is_stored: bool,
     /// The number of rows or values in its answer, up to a few.
     pub yields: u8,
+    /// The beginning of what a read has returned.
+    pub returned: Option<String>,
     /// True if the client has sent its next request without waiting for this answer.
     pub has_follower: bool,
     /// True if the client has not waited for a late answer.
@@ -216,6 +226,19 @@ impl Request {
     /// True for a message to subscribers. A replica takes it as it takes a read, but it has an effect as a write has.
     pub fn publishes(&self) -> bool {
         ["PUBLISH", "SPUBLISH"].contains(&&*self.verb)
+    }
+
+    /// True if a read-only SQL server refuses it.
+    pub fn needs_writable(&self) -> bool {
+        let is_for_update = self.kind == Kind::LockingRead && !self.shape.to_uppercase().contains(" SHARE");
+        let writes = self.kind == Kind::Write && !self.shape.to_uppercase().contains("TEMPORARY");
+        self.service == Service::Sql && self.verb != "KILL" && (writes || is_for_update || self.may_commit)
+    }
+
+    /// True for a statement that can wait for a row. A routine may have done a part of its work by then, so it is left out.
+    pub fn may_wait_for_lock(&self) -> bool {
+        let is_plain = !self.ends_transaction && !matches!(self.change, Change::Opaque | Change::Schema);
+        self.service == Service::Sql && matches!(self.kind, Kind::Write | Kind::LockingRead) && is_plain
     }
 
     /// It is the same for the requests that an idle application repeats.

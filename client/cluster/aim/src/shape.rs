@@ -2,9 +2,13 @@
 
 mod command;
 mod statement;
+mod steps;
 
-pub(crate) use command::{CACHE_WRITES, SCRIPTS, cache_key, of_command, script_hash};
+pub use command::cache_key;
+pub(crate) use command::{CACHE_WRITES, SCRIPTS, of_command, script_hash};
 pub(crate) use statement::of_statement;
+pub use steps::is_one_step;
+pub(crate) use steps::{enables_autocommit, last_step};
 
 use crate::request::{Kind, Request, Service};
 

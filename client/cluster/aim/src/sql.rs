@@ -2,6 +2,7 @@
 
 mod lag;
 mod prepared;
+mod rows;
 mod session;
 
 pub(crate) use lag::Lag;
@@ -32,10 +33,18 @@ const PROBE_TABLE: &str = "mysql.plait_probe";
 const CONFLICT: (u16, &str) =
     (1213, "40001Deadlock found when trying to get lock; try restarting transaction");
 const NOT_READY: (u16, &str) = (1047, "08S01WSREP has not yet prepared node for application use");
+const LOCK_TIMEOUT: (u16, &str) = (1205, "HY000Lock wait timeout exceeded; try restarting transaction");
+const READ_ONLY: (u16, &str) = (
+    1290,
+    "HY000The MariaDB server is running with the --read-only option so it cannot execute this statement",
+);
 const AMBIGUOUS: (u16, &str) = (
     1180,
     "HY000Error while appending streaming replication fragment(provider status: Not connected to Primary Component)",
 );
+
+/// It takes the place of the statement at which a batch is to fail.
+const FAILING: &[u8] = b"SELECT plait_injected_failure";
 
 const GARBLED: Ending = Ending::Unread(Some("it does not keep to MySQL's protocol"));
 
@@ -64,8 +73,6 @@ struct Tap<'a> {
     session: Session,
     /// The server's packets that the client has not got yet.
     out: Vec<u8>,
-    /// 1 during a login with TLS, in which the client has sent one packet more than the node has got.
-    sequence_shift: u8,
 }
 
 fn packet(sequence: u8, payload: &[u8]) -> Vec<u8> {
@@ -77,9 +84,20 @@ fn query(sql: &str) -> Vec<u8> {
     packet(0, &[&[com::QUERY], sql.as_bytes()].concat())
 }
 
-/// The packet that answers a command with an error.
-fn error(command: &[u8], (code, text): (u16, &str)) -> Vec<u8> {
-    packet(next_sequence(command), &[&[0xff], &code.to_le_bytes()[..], b"#", text.as_bytes()].concat())
+/// A batch up to its last write or commit, with that statement or with one that fails. `None` if it is no batch.
+fn up_to_last_step(command: &[u8], fails: bool) -> Option<Vec<u8>> {
+    let sql = command[HEADER_BYTES..].strip_prefix(&[com::QUERY]).filter(|_| next_sequence(command) == 1)?;
+    let ascii: String =
+        sql.iter().map(|byte| if byte.is_ascii() { char::from(*byte) } else { '_' }).collect();
+    let step = shape::last_step(&ascii)?;
+    Some(packet(
+        0,
+        &[&[com::QUERY][..], &sql[..step.start], if fails { FAILING } else { &sql[step] }].concat(),
+    ))
+}
+
+fn error(sequence: u8, (code, text): (u16, &str)) -> Vec<u8> {
+    packet(sequence, &[&[0xff], &code.to_le_bytes()[..], b"#", text.as_bytes()].concat())
 }
 
 /// The sequence number of the answer to a command, which may have several parts.
@@ -121,16 +139,14 @@ impl Tap<'_> {
     /// Passes the client's next packet on, and returns the length of its payload.
     async fn pass_packet(&mut self) -> Step<usize> {
         let bytes = self.client_packet().await?;
-        let mut packet = self.link.from_client.take(bytes);
-        packet[SEQUENCE_AT] = packet[SEQUENCE_AT].wrapping_sub(self.sequence_shift);
+        let packet = self.link.from_client.take(bytes);
         self.link.send_to_node(&packet).await.map(|()| bytes - HEADER_BYTES)
     }
 
     /// Reads a whole answer. Its last packets stay in `out`. If it `is_lost`, the client gets no earlier ones either.
     async fn follow(&mut self, mut answer: Following, is_lost: bool) -> Step<Following> {
         loop {
-            let mut packet = self.node_packet().await?;
-            packet[SEQUENCE_AT] = packet[SEQUENCE_AT].wrapping_add(self.sequence_shift);
+            let packet = self.node_packet().await?;
             self.out.extend_from_slice(&packet);
             match answer.read(&packet[HEADER_BYTES..]) {
                 Some(Turn::Over) => return Ok(answer),
@@ -170,19 +186,16 @@ impl Tap<'_> {
         Ok(())
     }
 
-    /// Ends the client's TLS here, if it asks for that. The node then gets a login without it.
+    /// Ends the client's TLS here, if it asks for that.
     async fn accept_tls(&mut self, acceptor: &TlsAcceptor) -> Step<()> {
-        let (bytes, (at, bit)) = (self.client_packet().await?, TLS_FLAG);
+        let (at, bit) = TLS_FLAG;
+        self.client_packet().await?;
         if self.link.from_client.rest().get(at).is_none_or(|flags| flags & bit == 0) {
             return Ok(());
         }
 
-        self.link.from_client.take(bytes);
-        self.link.secure(acceptor).await?;
-        self.client_packet().await?;
-        *self.link.from_client.rest().get_mut(at).ok_or(Ending::Closed)? &= !bit;
-        self.sequence_shift = 1;
-        Ok(())
+        self.pass_packet().await?;
+        self.link.secure(acceptor).await
     }
 
     async fn log_in(&mut self, tls: Option<TlsAcceptor>) -> Step<Terms> {
@@ -194,7 +207,11 @@ impl Tap<'_> {
         }
 
         self.client_packet().await?;
-        let login = &self.link.from_client.rest()[HEADER_BYTES..];
+        let mut packet = self.link.from_client.rest().to_vec();
+        if let Some(flags) = packet.get_mut(TLS_FLAG.0).filter(|_| tls.is_some()) {
+            *flags &= !TLS_FLAG.1;
+        }
+        let login = &packet[HEADER_BYTES..];
         let terms = Terms::of_login(login).ok_or(Ending::Unread(Some("it insists on TLS or compression")))?;
         if self.connection.origin.is_for_reader {
             self.connection.taps.lag.note_login(login);
@@ -202,7 +219,6 @@ impl Tap<'_> {
         self.pass_packet().await?;
 
         let answer = self.follow(Following::login(terms), false).await?;
-        self.sequence_shift = 0;
         self.begin_session(terms, &answer).await?;
         self.flush().await.map(|()| terms)
     }
@@ -251,45 +267,85 @@ impl Tap<'_> {
         self.flush().await
     }
 
-    /// Answers a command with an error in the server's place. Only a refusal leaves the transaction open.
-    async fn refuse(&mut self, terms: Terms, command: &[u8], refusal: (u16, &str)) -> Step<()> {
+    /// Replaces the packet that ends an answer by an error.
+    fn fail_last_result(&mut self, failure: (u16, &str)) {
+        let last = self.out.len() - rows::packets(&self.out).last().expect("an answer has an end").len();
+        let error = error(self.out[last + SEQUENCE_AT], failure);
+        self.out.splice(last.., error);
+    }
+
+    /// Answers a command with an error in the server's place. The earlier statements of a batch run, and keep their results.
+    async fn refuse(
+        &mut self,
+        terms: Terms,
+        command: &[u8],
+        request: &Request,
+        refusal: (u16, &str),
+    ) -> Step<()> {
         if let Some(reset) = prepared::reset(command) {
             self.run_own(terms, &reset).await?;
         }
-        if refusal != NOT_READY {
+        match up_to_last_step(command, true).filter(|_| ![NOT_READY, READ_ONLY].contains(&refusal)) {
+            Some(batch) => {
+                let answer = self.ask(terms, &batch, false).await?;
+                self.session.learn(request, 0, &answer);
+                self.fail_last_result(refusal);
+            }
+            None => self.out = error(next_sequence(command), refusal),
+        }
+
+        let rolls_back =
+            [CONFLICT, AMBIGUOUS].contains(&refusal) || refusal == READ_ONLY && request.may_commit;
+        if rolls_back {
             let (answer, _) = self.run_own(terms, &query("ROLLBACK")).await?;
             self.session.learn(&Request { kind: Kind::Rollback, ..Request::default() }, 0, &answer);
         }
 
         let outcome = Outcome::Error(refusal.0.to_string());
-        self.connection.answered(&mut self.link, Answered { outcome, ..Answered::default() }).await?;
-        self.link.send_to_client(&error(command, refusal)).await
+        let is_open = !rolls_back && request.may_conflict;
+        self.connection
+            .answered(&mut self.link, Answered { outcome, is_open, ..Answered::default() })
+            .await?;
+        self.flush().await
     }
 
     async fn run(&mut self, terms: Terms, command: Vec<u8>) -> Step<()> {
         let Some((mut request, locks, text)) = self.request(&command) else {
             return self.pass_command(terms, &command).await;
         };
-        let command = self.session.prepared.with_types(command);
-        self.session.describe(&mut request);
+        let mut command = self.session.prepared.with_types(command);
+        self.session.describe(&mut request, &text);
 
         let failure = self.connection.arrive(&mut self.link, request.clone(), &text, &command).await?;
         match failure {
-            Some(Failure::Conflict) => return self.refuse(terms, &command, CONFLICT).await,
-            Some(Failure::AmbiguousRollback) => return self.refuse(terms, &command, AMBIGUOUS).await,
+            Some(Failure::Conflict) => return self.refuse(terms, &command, &request, CONFLICT).await,
+            Some(Failure::AmbiguousRollback) => {
+                return self.refuse(terms, &command, &request, AMBIGUOUS).await;
+            }
+            Some(Failure::LockTimeout) => return self.refuse(terms, &command, &request, LOCK_TIMEOUT).await,
+            Some(Failure::AmbiguousCommit) => command = up_to_last_step(&command, false).unwrap_or(command),
             Some(Failure::StaleRead) => self.begin_lag().await,
+            _ if self.connection.is_read_only() && request.needs_writable() => {
+                return self.refuse(terms, &command, &request, READ_ONLY).await;
+            }
             _ if request.may_be_refused && self.connection.is_refusing() => {
-                return self.refuse(terms, &command, NOT_READY).await;
+                return self.refuse(terms, &command, &request, NOT_READY).await;
             }
             _ => {}
         }
 
-        let is_lost = matches!(failure, Some(Failure::AnswerLost | Failure::AmbiguousCommit));
+        let is_lost = failure == Some(Failure::AnswerLost);
         let answer = match self.read_stale(terms, &command, &request, &text).await? {
             Some(answer) => answer,
             None => self.ask(terms, &command, is_lost).await?,
         };
-        let answered = self.session.learn(&request, locks, &answer);
+        let mut answered = self.session.learn(&request, locks, &answer);
+        if self.connection.keeps_answer(request.kind) {
+            answered.returned = rows::returned(&self.out, answer.rows, request.is_prepared);
+        }
+        if self.connection.is_refusing() && request.verb == "SHOW" {
+            self.out = rows::not_ready(&self.out);
+        }
         if command[HEADER_BYTES] == com::RESET_CONNECTION {
             self.begin_session(terms, &answer).await?;
         }
@@ -297,7 +353,7 @@ impl Tap<'_> {
         let failure =
             self.connection.answered(&mut self.link, Answered { bytes: &self.out, ..answered }).await?;
         if failure == Some(Failure::AmbiguousCommit) {
-            self.out = error(&command, AMBIGUOUS);
+            self.fail_last_result(AMBIGUOUS);
         }
         self.flush().await
     }
@@ -333,7 +389,7 @@ pub async fn carry<'a>(
 ) -> Ending {
     let (terms, first) = begun.map(|begun| (begun.terms, begun.bytes)).unzip();
     let link = Link::new(client, node, first.unwrap_or_default());
-    let mut tap = Tap { link, connection, session: Session::unknown(), out: Vec::new(), sequence_shift: 0 };
+    let mut tap = Tap { link, connection, session: Session::unknown(), out: Vec::new() };
 
     let Err(ending) = tap.serve(terms, tls).await;
     if ending == Ending::Closed {

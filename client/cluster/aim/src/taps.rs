@@ -28,6 +28,8 @@ impl Aim {
         let is_possible = match self.failure {
             Failure::Conflict => request.may_conflict || request.kind == Kind::Write,
             Failure::Refused => request.may_be_refused,
+            Failure::ReadOnly => request.needs_writable(),
+            Failure::LockTimeout => request.may_wait_for_lock(),
             Failure::AmbiguousCommit | Failure::AmbiguousRollback => request.may_commit,
             _ => request.kind != Kind::Setup || !self.matching.is_empty(),
         };

@@ -1,12 +1,12 @@
 //! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
 
 use crate::cases::{Fate, Tried};
-use crate::effect::{Aspect, signed, told};
 use crate::judge::{Damage, Harm};
+use crate::references::{FOR_NEW, FOR_UNSTEADY};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
 use crate::shell::Exit;
 use crate::stage::Fault;
-use plait_control::aim::{Change, Kind, Outcome, Request};
+use plait_control::aim::{Change, Kind, Order, Outcome, Request};
 use plait_control::fail::Res;
 use plait_control::text;
 use std::time::{Duration, Instant};
@@ -30,8 +30,8 @@ fn complaint(ran: &Ran) -> String {
 }
 
 impl Runner<'_> {
-    /// Runs the command without a fault until it works. Returns the last run if it does not within `limit`.
-    async fn recover(&mut self, prepares: bool, limit: Duration) -> Res<Option<Ran>> {
+    /// Runs the command without a fault until it works. Returns its last run, as `Err` if it does not within `limit`.
+    async fn recover(&mut self, prepares: bool, limit: Duration) -> Res<Result<Ran, Ran>> {
         let began = Instant::now();
         for attempt in 1.. {
             let orders = self.new_orders(1);
@@ -50,8 +50,8 @@ impl Runner<'_> {
             // A migration that is done has nothing left to write.
             let needs_work = self.baseline.works_later || !self.baseline.usual.copies.is_empty();
             if ran.successes() > 0 && !(ran.lacks_work && needs_work) {
-                self.strays.note(&[ran.requests, rest].concat());
-                return Ok(None);
+                self.strays.note(&[&ran.requests[..], &rest].concat());
+                return Ok(Ok(ran));
             }
 
             let is_refused_schema =
@@ -62,7 +62,7 @@ impl Runner<'_> {
                 || began.elapsed() >= limit && (attempt >= QUICK_RETRIES || ran.has_hung())
                 || self.stage.workers.iter().any(|it| it.has_quit())
             {
-                return Ok(Some(ran));
+                return Ok(Err(ran));
             }
             sleep(if attempt < QUICK_RETRIES {
                 Duration::ZERO
@@ -83,7 +83,7 @@ impl Runner<'_> {
             }
         }
         let limit = if self.stage.workers.is_empty() { Duration::ZERO } else { self.options.wait_limit };
-        Ok(self.recover(true, limit.max(self.baseline.short_wait)).await?.is_none())
+        Ok(self.recover(true, limit.max(self.baseline.short_wait)).await?.is_ok())
     }
 
     /// True if the trace ties a lasting failure to the case. Otherwise the sweep may just have used up the stock.
@@ -98,12 +98,18 @@ impl Runner<'_> {
             || later.requests.iter().all(|it| it.kind == Kind::Setup)
     }
 
+    /// True if two runs are like a reference of two orders in a row.
+    fn is_pair(&self, case: &Ran, next: &Ran) -> bool {
+        let is_next = case.orders[0].number + 1 == next.orders[0].number;
+        is_next && self.baseline.is_repeatable && self.options.before.is_none()
+    }
+
     /// `Err` has a check that fails before the command has run.
     async fn episode(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
         for times in 1.. {
             let open_before = self.stage.proxy.look().await?.open.len();
-            let mut ran = match self.run(fault).await? {
-                Ok(ran) => ran,
+            let (mut ran, before) = match self.run(fault).await? {
+                Ok(done) => done,
                 Err(broken) => return Ok(Err(broken)),
             };
 
@@ -113,7 +119,13 @@ impl Runner<'_> {
                 .saturating_sub(ran.waited())
                 .max(patience / 5)
                 .max(self.baseline.short_wait.min(patience));
-            let Some(later) = self.recover(!self.baseline.is_repeatable, limit).await? else {
+            let next = self.recover(!self.baseline.is_repeatable, limit).await?;
+            self.stage.proxy.order(Order::Writable).await?;
+            if let Some(next) = next.as_ref().ok().filter(|next| self.is_pair(&ran, next)) {
+                ran.with_next = Some(self.effect(&[&ran, next], &before, &self.gauge.now));
+            }
+
+            let Err(later) = next else {
                 let open = self.stage.proxy.look().await?.open;
                 let leaks = open.len() > open_before
                     && ran.hit().is_some_and(|hit| open.contains(&ran.requests[hit].connection));
@@ -147,7 +159,7 @@ impl Runner<'_> {
             if is_alive || self.is_cause(&ran, &later) {
                 ran.other_harm = Some(Damage::Stuck.told(clause));
                 // Work that only waits for a broken worker is no harm of its own. The last count tells whether it was lost.
-                let is_counted_again = is_alive && self.counts_orders() && self.options.before.is_none();
+                let is_counted_again = is_alive && self.counts_orders() && !self.options.prepares();
                 let is_awaited = |harm: &Harm| match harm.damage {
                     Damage::Doubled => false,
                     Damage::Lost if is_counted_again => false,
@@ -164,11 +176,11 @@ impl Runner<'_> {
         unreachable!("the repeats have a limit")
     }
 
-    /// If its request does not come, or the command hangs, a case gets a second chance.
+    /// If its request does not come, the command hangs, or an earlier case disturbs it, a case gets a second chance.
     async fn reach(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
         match self.episode(fault).await? {
             Ok(Episode { ran, is_alive: true })
-                if ran.hit().is_none() || ran.has_hung() && ran.harm.is_none() =>
+                if ran.hit().is_none() || (ran.has_hung() || ran.is_disturbed()) && ran.harm.is_none() =>
             {
                 self.episode(fault).await
             }
@@ -176,17 +188,7 @@ impl Runner<'_> {
         }
     }
 
-    /// Begins the line of a command that has failed, with the rows that it has left as a usual run does.
-    fn left_by(&self, ran: &Ran) -> String {
-        let as_usual = ran.effect.iter().filter(|(it, found)| {
-            it.aspect == Aspect::Rows && self.baseline.usual.effect.get(it) == Some(found)
-        });
-        let rows: String =
-            as_usual.map(|(measure, amount)| format!("{measure} {}; ", signed(*amount))).collect();
-        format!("the command fails, and leaves {rows}")
-    }
-
-    /// The fate of a case with these runs, and its reason. A harm or a difference counts only if each run has it.
+    /// The fate of a case with these runs, and its reason. A harm counts only if each run has it.
     pub fn fate(&self, runs: &[Ran]) -> (Fate, String) {
         let harm = |ran: &Ran| {
             ran.harm.clone().filter(|it| {
@@ -206,14 +208,10 @@ impl Runner<'_> {
             return (Fate::NotReached, why);
         }
 
-        if !self.has_rules() && !first.differences.is_empty() {
-            let mut both = last.differences.clone();
-            both.retain(|it| first.differences.iter().any(|other| other.measure == it.measure));
-            let how = if first.successes() == 0 { self.left_by(last) } else { String::new() };
-            return (
-                Fate::Differs,
-                format!("{how}{}", told(if both.is_empty() { &first.differences } else { &both }).join("; ")),
-            );
+        if let Some(mismatch) =
+            self.mismatches(runs, &|it| self.ignores(it)).first().filter(|_| !self.has_rules())
+        {
+            return (Fate::Differs, mismatch.line(!self.options.no_values));
         }
 
         let usual = &self.baseline.usual;
@@ -254,13 +252,28 @@ impl Runner<'_> {
         };
         tried.runs.push(ran);
 
+        let is_new =
+            !self.has_rules() && self.line(&tried.runs).is_some_and(|line| !self.confirmed.contains(&line));
+        if is_alive && is_new {
+            self.corroborate(tried, FOR_NEW).await?;
+        }
+
+        let fate = self.fate(&tried.runs).0;
         if is_alive
-            && matches!(self.fate(&tried.runs).0, Fate::Harmful | Fate::Differs)
+            && (fate == Fate::Harmful || fate == Fate::Differs && is_new)
             && let Ok(again) = self.reach(fault).await?
         {
             is_alive = again.is_alive;
             tried.runs.push(again.ran);
+
+            let [first, second] = [&tried.runs[..1], &tried.runs[1..]].map(|run| self.line(run));
+            if first == second {
+                self.confirmed.extend(first);
+            } else if is_alive && is_new && self.line(&tried.runs).is_some() {
+                self.corroborate(tried, FOR_UNSTEADY).await?;
+            }
         }
+
         (tried.fate, tried.why) = self.fate(&tried.runs);
         Ok(is_alive)
     }

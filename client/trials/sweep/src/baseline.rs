@@ -1,13 +1,15 @@
 //! Runs the command without a fault until its caches are warm, and keeps what it then sends and changes.
 
-use crate::data::{Copies, Reading, Store};
-use crate::effect::{Measure, Usual, code};
+use crate::check::{Area, Store};
+use crate::data::reset::{Start, Triggers};
+use crate::data::{Copies, Reading};
 use crate::idle::never_rests;
 use crate::judge::Damage;
 use crate::runs::{Ran, Runner};
 use crate::shell::Exit;
 use crate::stage::QUIET;
 use crate::strays::has_effect;
+use crate::trace::{Usual, code};
 use plait_control::aim::{Change, Client, Kind, Outcome, REQUESTS_MAX, Request, Service};
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
@@ -18,6 +20,8 @@ use std::time::Duration;
 /// So many runs in a row must send the same requests. The first run of a sweep is never among them.
 const RUNS_ALIKE: usize = 3;
 const RUNS_MAX: usize = 9;
+/// The first references of two orders in a row.
+const PAIRS: usize = 2;
 const EXCUSES_MAX: usize = 32;
 /// A command can be repeated without `--before` if that works so often. A case may use up as much as two runs.
 const REPEATS: usize = 3;
@@ -34,6 +38,8 @@ pub(crate) struct Baseline {
     /// The key and the occurrence of those that each run has sent.
     steady: BTreeSet<(u32, u32)>,
     pub usual: Usual,
+    /// The keys that each order changes, and that expire.
+    pub expiring: BTreeSet<Store>,
     /// The time of the command, and that to the end of all its work.
     pub took: Duration,
     pub span: Duration,
@@ -143,7 +149,7 @@ impl Runner<'_> {
                 .next("correct it, or prepare the data with --before"));
         }
         if is_first {
-            self.gauge.survey().await?;
+            self.gauge.survey(&self.naming).await?;
         }
         self.naming.functions = self.gauge.sql.functions().await?;
         self.teach().await?;
@@ -153,7 +159,7 @@ impl Runner<'_> {
             self.watch_tail(&mut ran, is_first).await?;
         }
         if is_first {
-            self.gauge.survey().await?;
+            self.gauge.survey(&self.naming).await?;
         }
         ran.is_quiet = self.stage.await_quiet(QUIET).await?;
         ran.requests = self.stage.proxy.read().await?.requests;
@@ -179,7 +185,7 @@ impl Runner<'_> {
         Ok(Sample { ran, before, after: self.gauge.now.clone() })
     }
 
-    async fn samples(&mut self, step: &Step<'_>) -> Res<Vec<Sample>> {
+    async fn samples(&mut self, step: &Step<'_>, mut triggers: Option<Triggers>) -> Res<Vec<Sample>> {
         // Each connection of a pool that the sweep has closed may fail one run.
         let mut excuses = self.stage.proxy.look().await?.closed.min(EXCUSES_MAX);
         let mut samples: Vec<Sample> = Vec::new();
@@ -191,6 +197,10 @@ impl Runner<'_> {
                 continue;
             }
             check(self.ctx, &sample.ran)?;
+            if let Some(triggers) = triggers.take() {
+                self.gauge.check_complete()?;
+                self.start = Some(Start { data: sample.after.clone(), triggers });
+            }
             samples.push(sample);
 
             // A new pattern may change the keys, so one more run must show them.
@@ -253,17 +263,19 @@ impl Runner<'_> {
         baseline.short_wait = SHORT_WAIT_MIN + 2 * baseline.span.max(pause);
     }
 
-    fn learn_effect(&mut self, samples: &[Sample], restless: BTreeSet<Measure>) {
-        let copies = |it: &Sample| match self.subject.orders {
-            Some(_) => it.ran.orders[0].copies.clone(),
-            None => it.after.copies(&self.naming).remove(&it.ran.orders[0].number).unwrap_or_default(),
-        };
-        let runs: Vec<_> = samples
-            .iter()
-            .map(|it| (it.after.effect_since(&it.before, &self.naming), copies(it), &it.ran.requests[..]))
-            .collect();
-        self.baseline.usual = Usual::of(&runs, restless, self.gauge.now.expiring(&self.naming));
-        self.gauge.narrow(&self.baseline.usual.effect);
+    /// `of_start` has the stores that the workers have written at their start.
+    fn learn_effect(&mut self, samples: &[Sample], of_start: BTreeSet<Store>) {
+        let runs: Vec<&Ran> = samples.iter().map(|sample| &sample.ran).collect();
+        self.baseline.usual = Usual::of(&runs, |store| !store.name.is_empty() && self.ignores(&store.rows()));
+
+        let is_of_orders = |store: &Store| runs.iter().all(|ran| ran.effect.stores().contains(store));
+        self.gauge.background.stores.extend(of_start.into_iter().filter(|store| !is_of_orders(store)));
+        self.baseline.expiring =
+            self.gauge.now.expiring(&self.naming).into_iter().filter(is_of_orders).collect();
+
+        for sample in samples {
+            self.checker.add(self.effect(&[&sample.ran], &sample.before, &sample.after));
+        }
     }
 
     /// Notes the ways in which the application has written where no failure can reach.
@@ -304,12 +316,11 @@ impl Runner<'_> {
                 && it.service == Service::Sql
                 && (is_unclear || it.shape.replace("``", "`").to_lowercase().contains(&table.to_lowercase()))
         };
-        let tables = baseline
-            .usual
-            .effect
-            .keys()
-            .filter(|it| it.store.0 == Service::Sql)
-            .filter_map(|it| it.store.1.rsplit('.').next());
+        let tables = self
+            .checker
+            .stores()
+            .filter(|it| it.area == Area::Table)
+            .filter_map(|it| it.name.rsplit('.').next());
         let unwritten =
             tables.into_iter().find(|table| !baseline.requests.iter().any(|it| may_write(it, table)));
         if let Some(table) = unwritten.filter(|_| doubts.is_empty() && self.options.settle.is_none())
@@ -326,11 +337,11 @@ impl Runner<'_> {
     }
 
     /// Runs the command in a way that the baseline does not.
-    async fn experiment(&mut self, orders: &[u64]) -> Res<Ran> {
+    pub async fn experiment(&mut self, orders: &[u64]) -> Res<Ran> {
         let (mut ran, before) = self.perform(orders, None).await?;
         ran.is_quiet = self.stage.await_quiet(self.baseline.quiet_after_fault).await?;
         self.judge(&mut ran, &before).await?;
-        if self.options.before.is_none() {
+        if !self.options.prepares() {
             self.strays.note(&ran.requests);
         }
         self.close(&ran).await.map(|_| ran)
@@ -361,7 +372,8 @@ impl Runner<'_> {
         Ok(true)
     }
 
-    pub async fn record(&mut self, step: &Step<'_>) -> Res<()> {
+    /// With `triggers`, the data is reset before each run after the first.
+    pub async fn record(&mut self, step: &Step<'_>, triggers: Option<Triggers>) -> Res<()> {
         self.naming.tells_clients_apart = !self.stage.workers.is_empty() || self.options.settle.is_some();
         if !self.stage.workers.is_empty() {
             // A worker may need the tables that `--before` makes.
@@ -373,27 +385,31 @@ impl Runner<'_> {
         self.naming.functions = self.gauge.sql.functions().await?;
         self.teach().await?;
         step.now("watching the idle application");
-        let restless = self.watch_idle().await?;
+        let of_start = self.watch_idle().await?;
         self.baseline.works_later = !self.naming.background.is_empty();
         self.naming.tells_clients_apart |= self.baseline.works_later;
         if self.subject.orders.is_some() {
             self.baseline.usual.copies = Copies::from([(Store::default(), 1)]);
         }
 
-        let samples = self.samples(step).await?;
+        let samples = self.samples(step, triggers).await?;
         let (earlier, last) = samples.split_at(samples.len() - RUNS_ALIKE);
         let runs: Vec<&Ran> = last.iter().map(|sample| &sample.ran).collect();
         self.learn_requests(&runs, earlier);
         self.learn_times(&runs);
-        self.learn_effect(last, restless);
+        self.learn_effect(last, of_start);
         self.find_blind_spots(&runs).await?;
 
-        self.baseline.is_repeatable = self.options.before.is_none() || self.can_repeat().await?;
+        self.baseline.is_repeatable = !self.options.prepares() || self.can_repeat().await?;
         if !self.has_rules() {
-            let orders = self.new_orders(2);
-            self.prepare(&orders).await?;
-            let pair = self.experiment(&orders).await?;
-            self.baseline.usual.pair = Some((pair.effect.clone(), pair.successes()));
+            for _ in 0..PAIRS {
+                self.take_reference(2).await?;
+            }
+            if self.checker.references(2) == 0 {
+                self.baseline.doubts.push(
+                    "no race is judged, because two orders in a row have failed; use --reset".to_owned(),
+                );
+            }
         }
         step.gives(&text::counted(self.baseline.requests.len() as u64, "request"));
         Ok(())

@@ -54,7 +54,7 @@ fn socket(line: &str, read_at: Instant, is_door: impl Fn(u16) -> bool) -> Option
 }
 
 /// The process that has each socket open.
-fn holders() -> BTreeMap<u64, u32> {
+pub(crate) fn holders() -> BTreeMap<u64, u32> {
     let mut holders = BTreeMap::new();
     for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
         let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
@@ -72,6 +72,18 @@ pub(crate) fn listening() -> BTreeSet<u64> {
         inodes.extend(lines.filter_map(|line| line.split_whitespace().nth(inode_at)?.parse::<u64>().ok()));
     }
     inodes
+}
+
+/// The inode of the socket that waits for clients at each port.
+pub(crate) fn listeners() -> BTreeMap<u16, u64> {
+    let listener = |line: &str| {
+        let fields: Vec<&str> = line.split_whitespace().collect();
+        let port = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
+        Some((port, fields.get(9)?.parse().ok()?)).filter(|_| fields[3] == LISTENING)
+    };
+    let tables: String =
+        ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(std::fs::read_to_string).collect();
+    tables.lines().filter_map(listener).collect()
 }
 
 /// The connections to the nodes' ports at one moment.

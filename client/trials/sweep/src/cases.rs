@@ -1,6 +1,7 @@
 //! Chooses the cases of a sweep: which failures each request can get in production, and which of them are worth a run.
 
 use crate::Options;
+use crate::accepted::Accepted;
 use crate::baseline::Baseline;
 use crate::runs::Ran;
 use plait_control::aim::{Case, Change, Client, Failure, Kind, Request, Service};
@@ -70,6 +71,7 @@ fn changes(request: &Request) -> bool {
 pub(crate) struct Choice<'a> {
     pub baseline: &'a Baseline,
     pub options: &'a Options,
+    pub accepted: &'a Accepted,
     /// True if a check or the effect can show the harm of a race.
     pub judges_races: bool,
     /// True if the SQL service is too good for races that depend on locks.
@@ -97,6 +99,18 @@ impl Choice<'_> {
             && own().zip(own().skip(1)).take_while(|(it, _)| it.has_follower).any(|(_, next)| next.commits)
     }
 
+    /// True if this request is a read while its client has uncommitted rows, on any connection.
+    fn reads_in_transaction(&self, at: usize) -> bool {
+        let request = &self.baseline.requests[at];
+        let earlier = self.baseline.requests[..at].iter().filter(|it| it.client == request.client);
+        let last: BTreeMap<u64, &Request> = earlier.map(|it| (it.connection, it)).collect();
+
+        let is_open = |it: &&Request| {
+            it.may_conflict && !it.commits && !it.ends_transaction && it.kind != Kind::Rollback
+        };
+        matches!(request.kind, Kind::Read | Kind::LockingRead) && last.values().any(is_open)
+    }
+
     /// True if production can give this failure to a request, and the user wants it.
     fn is_possible(&self, failure: Failure, at: usize) -> bool {
         let (requests, options) = (&self.baseline.requests, self.options);
@@ -117,10 +131,12 @@ impl Choice<'_> {
                 request.may_conflict || commits_rows && (!is_repeated || options.autocommit_conflicts)
             }
             Failure::Refused => request.may_be_refused,
+            Failure::ReadOnly => request.needs_writable(),
+            Failure::LockTimeout => request.may_wait_for_lock(),
             Failure::Race => may_race,
             Failure::PipelineLost => self.begins_pipeline(at),
             Failure::AmbiguousCommit | Failure::AmbiguousRollback => commits_rows,
-            Failure::AnswerLate => request.commits,
+            Failure::AnswerLate => request.commits || self.reads_in_transaction(at),
             Failure::Crash => request.commits && matches!(request.client, Client::Worker(_)),
             Failure::StaleRead => {
                 options.stale_reads
@@ -145,8 +161,17 @@ impl Choice<'_> {
         let follows_change = self.before(at).is_none_or(changes);
         let is_queued =
             request.service == Service::Cache && request.kind == Kind::Write && !request.may_commit;
-        if failure == Failure::PipelineLost {
+        let has_written = || {
+            self.baseline.requests[..at]
+                .iter()
+                .any(|it| it.connection == request.connection && it.needs_writable())
+        };
+        if self.accepted.leaves_out("fault", failure.word()) {
+            Some("the file of accepted effects leaves this fault out")
+        } else if failure == Failure::PipelineLost {
             None
+        } else if failure == Failure::ReadOnly && has_written() {
+            Some("its connection has this case at its first write")
         } else if !is_about_data(request) {
             Some("it only sets its connection up")
         } else if failure == Failure::AnswerLost && !request.commits {

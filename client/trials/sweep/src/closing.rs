@@ -1,9 +1,9 @@
 //! The end of a sweep. It waits for late work, counts everything again, and names what no case has covered.
 
 use crate::cases::{Fate, Tried};
-use crate::effect::{code, writes_to};
-use crate::judge::{Comparison, Damage, miscounted};
+use crate::judge::{Damage, miscounted};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
+use crate::trace::{code, writes_to};
 use plait_control::aim::{Change, Client, Request};
 use plait_control::context::Step;
 use plait_control::fail::Res;
@@ -22,9 +22,15 @@ fn is_lost(ran: &Ran) -> bool {
 impl Runner<'_> {
     /// Judges a case again, by the copies that its orders have now.
     fn recount(&self, tried: &mut Tried) {
+        // Production does not restart a worker just because a job is missing.
+        let is_restarted = |ran: &Ran| {
+            ran.other_harm.is_none() && ran.given_up_at.is_some_and(|it| it < self.stage.starts())
+        };
+        let needs_restart = tried.runs.first().is_some_and(is_restarted);
+
         let mut has_changed = false;
         for ran in &mut tried.runs {
-            if self.options.before.is_none() {
+            if !self.options.prepares() && !needs_restart {
                 ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
             }
             let stores = || self.baseline.usual.copies.keys();
@@ -35,12 +41,18 @@ impl Runner<'_> {
             }
 
             has_changed = true;
+            if needs_restart && is_lost(ran) {
+                ran.harm = Some(
+                    Damage::Lost
+                        .told("the order is confirmed, but not stored until the worker is restarted again"),
+                );
+                continue;
+            }
+
             ran.orders.iter_mut().for_each(|order| order.copies = self.census.copies(order.number).clone());
             if ran.harm.is_none() || is_lost(ran) {
-                ran.harm = Comparison { usual: &self.baseline.usual, naming: &self.naming, ran }
-                    .harm_to_copies()
-                    .or(ran.other_harm.clone());
-                // The rest of a late order's effect is mixed with that of other runs.
+                ran.harm = self.comparison(ran).harm_to_copies().or(ran.other_harm.clone());
+                ran.is_mixed = true;
                 ran.differences.clear();
             }
         }
@@ -58,7 +70,7 @@ impl Runner<'_> {
         let is_unfinished = || ran.successes() > 0 && self.baseline.usual.counted(&ran.requests).any(is_owed);
         let has_time = ran.watched.is_some_and(|(since, _)| since.elapsed() < self.options.wait_limit);
         has_time
-            && (is_lost(ran) && self.options.before.is_none()
+            && (is_lost(ran) && !self.options.prepares()
                 || self.baseline.has_queue && !is_invalid && is_unfinished())
     }
 
@@ -71,7 +83,6 @@ impl Runner<'_> {
 
     async fn await_late_work(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<()> {
         let (began, window) = (Instant::now(), self.window().await?);
-        self.gauge.recall_keys();
         loop {
             let requests = self.idle().await?;
             self.strays.note(&requests);
@@ -120,7 +131,7 @@ impl Runner<'_> {
     /// True if each repeat of this write adds to the operation's effect, and no count of orders would show that.
     fn is_lasting(&self, write: &Request) -> bool {
         let is_measured =
-            self.baseline.usual.effect.keys().any(|it| writes_to(write, &it.store, &self.naming));
+            self.checker.stores().any(|it| writes_to(write, it, &self.naming) && !self.ignores(&it.rows()));
         let is_counted = write.names_order && self.counts_orders();
         is_measured && !is_counted && matches!(write.change, Change::Adds | Change::Accumulates)
     }
@@ -140,7 +151,7 @@ impl Runner<'_> {
 
         for order in faulted
             .into_iter()
-            .filter(|_| self.baseline.works_later && self.options.before.is_none())
+            .filter(|_| self.baseline.works_later && !self.options.prepares())
             .collect::<Vec<_>>()
         {
             if let Some(harm) = self.broken(order).await? {
@@ -159,22 +170,25 @@ impl Runner<'_> {
                 code(&write.shape)
             )));
         }
-        if self.has_rules() || !self.gauge.sql.writes_indirectly().await? {
+        if self.has_rules() {
             return Ok(None);
         }
-        Ok(self
-            .gauge
-            .survey()
-            .await?
-            .first()
-            .map(|table| format!("{} has changed, although no request has named it", code(table))))
+        let changed = self.gauge.survey(&self.naming).await?;
+        let table = changed.iter().find(|it| !self.subject.accepted.leaves_out("table", it));
+        Ok(table.map(|table| format!("{} has changed, although no request has named it", code(table))))
     }
 
     /// Gives each case its last fate, and returns the doubts.
     pub async fn finish(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<Vec<String>> {
         self.await_late_work(cases, step).await?;
+        if self.checker.has_clocks() && !self.has_rules() {
+            self.take_reference(1).await?;
+        }
+
+        cases.iter_mut().for_each(|tried| self.judge_again(tried));
         let mut doubts = std::mem::take(&mut self.baseline.doubts);
-        if cases.iter().all(|tried| tried.fate != Fate::Harmful) {
+        // `--accept` may still clear a finding.
+        if self.options.accept || cases.iter().all(|tried| tried.fate != Fate::Harmful) {
             self.excuse_periodic_writes().await?;
             doubts.extend(self.late_harm(cases).await?);
         }

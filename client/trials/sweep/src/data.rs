@@ -1,132 +1,115 @@
-//! Reads the tables and keys that the application writes, past the front doors.
+//! Reads the tables, the cache and the files past the proxies, and finds what has changed between two readings.
 //!
-//! Invariant: after the first run, a reading costs nothing for the tables and keys that no run has written.
+//! Readings share what has not changed. Between two surveys, a table that no run has written costs nothing.
 
+mod files;
 pub(crate) mod keys;
+mod keyspace;
+pub(crate) mod reset;
 pub(crate) mod sql;
 mod tables;
 
-use crate::effect::{Amount, Aspect, Effect, Measure, ONE};
+use crate::accepted::Accepted;
+use crate::check::{Area, Row, RowChange, Store};
+use files::Files;
 use keys::Cache;
-use plait_control::aim::{Change, Naming, Request, Service};
+use keyspace::{EXPIRES, FIELD, KEY, Keyspace};
+use plait_control::aim::{Change, Naming, Request, Service, orders_in};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use sql::Sql;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
-use tables::Table;
+use tables::{Definition, Table};
 
-/// A number that is so near to the present, in seconds, is taken for a time and not for a quantity.
-const TIME_NEAR: i128 = 400 * 24 * 3600;
+/// The sweep keeps a copy of so many bytes of the tables, of the cache, and of the files.
+const BYTES_MAX: u64 = 256 << 20;
 
-/// A table or a key.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Source {
-    service: Service,
-    database: u32,
-    name: String,
-}
-
-/// Where orders are stored: in a table, or in the keys of one shape.
-pub(crate) type Store = (Service, String);
-/// How often one order is in each store.
+/// The number of rows that name one order, in each store.
 pub(crate) type Copies = BTreeMap<Store, usize>;
 
-/// The content of a source, in numbers.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct State {
-    amounts: BTreeMap<Aspect, Amount>,
-    /// Each quantity by its column and its row. A sum alone would not show a transfer.
-    cells: BTreeMap<(String, String), Amount>,
-    /// The number of rows or elements that name each order.
-    orders: BTreeMap<u64, usize>,
-    expires: bool,
-}
-
-/// The last known state of each source.
-#[derive(Debug, Default, Clone)]
+/// All data at one moment.
+#[derive(Default, Clone)]
 pub(crate) struct Reading {
-    written: BTreeMap<Source, Rc<State>>,
-    /// The other tables. All readings between two surveys share them.
-    surveyed: Rc<BTreeMap<Source, Rc<State>>>,
+    tables: BTreeMap<String, Rc<Table>>,
+    keys: Rc<Keyspace>,
+    files: Rc<Files>,
+    /// In milliseconds since 1970.
+    pub at_ms: i64,
 }
 
-/// `None` if the text is no number.
-fn amount(text: &str) -> Option<Amount> {
-    let decimal =
-        || Some((text.parse::<f64>().ok().filter(|it| it.abs() < 1e20)? * ONE as f64).round() as Amount);
-    text.parse::<i64>().ok().map(|whole| Amount::from(whole) * ONE).or_else(decimal)
+/// The data that the idle application changes. It is neither compared nor reset.
+#[derive(Default)]
+pub(crate) struct Background {
+    pub stores: BTreeSet<Store>,
+    pub rows: BTreeSet<(Store, String)>,
 }
 
-fn is_time(amount: Amount) -> bool {
-    let now = i128::from(plait_control::events::now_us() / 1_000_000);
-    [1, 1_000, 1_000_000, 1_000_000_000].iter().any(|unit| (amount / ONE / unit - now).abs() < TIME_NEAR)
-}
-
-impl Source {
-    fn table(name: &str) -> Source {
-        Source { service: Service::Sql, database: 0, name: name.to_owned() }
-    }
-
-    fn store(&self, naming: &Naming) -> Store {
-        let name =
-            if self.service == Service::Sql { self.name.clone() } else { naming.key_shape(&self.name) };
-        (self.service, name)
-    }
-}
-
-impl State {
-    fn changes_since(&self, before: &State) -> impl Iterator<Item = (Aspect, Amount)> {
-        let mut ways: BTreeMap<&str, [Amount; 2]> = BTreeMap::new();
-        for (cell, now) in &self.cells {
-            let step = now - before.cells.get(cell).unwrap_or(now);
-            ways.entry(&cell.0).or_default()[usize::from(step < 0)] += step.abs();
+impl Background {
+    pub fn add(&mut self, change: RowChange) {
+        if change.store.area == Area::Table && change.old.is_some() && change.new.is_some() {
+            self.rows.insert((change.store, change.key));
+        } else {
+            self.stores.insert(change.store);
         }
-
-        let moved =
-            ways.into_iter().map(|(column, [up, down])| (Aspect::Moved(column.to_owned()), up.min(down)));
-        let gone = before.amounts.iter().map(|(aspect, amount)| (aspect.clone(), -amount));
-        // Of a table that stays, a column counts only if it was read both times.
-        let is_in_both =
-            |aspect: &Aspect| self.amounts.contains_key(aspect) && before.amounts.contains_key(aspect);
-        let steps = self.amounts.clone().into_iter().chain(gone);
-        steps.filter(move |(aspect, _)| is_in_both(aspect) || !is_in_both(&Aspect::Columns)).chain(moved)
     }
+
+    pub fn has(&self, store: &Store, key: &str) -> bool {
+        self.stores.contains(store) || self.rows.contains(&(store.clone(), key.to_owned()))
+    }
+}
+
+/// Bytes that are not UTF-8 are escaped, so that they stay different.
+fn text(bytes: &[u8]) -> String {
+    str::from_utf8(bytes).map_or_else(|_| bytes.escape_ascii().to_string(), str::to_owned)
+}
+
+/// The entries that two maps do not share, each with its old and its new value.
+fn unshared<'a, K: Ord, V>(
+    old: &'a BTreeMap<K, Rc<V>>,
+    new: &'a BTreeMap<K, Rc<V>>,
+) -> impl Iterator<Item = (&'a K, Option<&'a V>, Option<&'a V>)> {
+    let keys = old.keys().chain(new.keys().filter(|key| !old.contains_key(key)));
+    keys.filter(|key| old.get(key).map(Rc::as_ptr) != new.get(key).map(Rc::as_ptr))
+        .map(|key| (key, old.get(key).map(Rc::as_ref), new.get(key).map(Rc::as_ref)))
+}
+
+/// The changes between two lists of rows. Rows with the same key are paired in their order.
+fn row_changes(store: &Store, old: Vec<(String, Row)>, new: Vec<(String, Row)>) -> Vec<RowChange> {
+    let mut by_key: BTreeMap<String, [Vec<Row>; 2]> = BTreeMap::new();
+    for (side, rows) in [old, new].into_iter().enumerate() {
+        rows.into_iter().for_each(|(key, row)| by_key.entry(key).or_default()[side].push(row));
+    }
+
+    let mut changes = Vec::new();
+    for (key, [mut old, mut new]) in by_key {
+        while !old.is_empty() || !new.is_empty() {
+            changes.push(RowChange {
+                store: store.clone(),
+                key: key.clone(),
+                old: old.pop(),
+                new: new.pop(),
+            });
+        }
+    }
+    changes.retain(|it| it.old != it.new);
+    changes
 }
 
 impl Reading {
-    pub fn effect_since(&self, before: &Reading, naming: &Naming) -> Effect {
-        let (mut effect, empty) = (Effect::new(), Rc::default());
-        for (source, now) in &self.written {
-            let earlier = before.written.get(source).or(before.surveyed.get(source)).unwrap_or(&empty);
-            for (aspect, step) in (earlier != now).then(|| now.changes_since(earlier)).into_iter().flatten() {
-                *effect.entry(Measure { store: source.store(naming), aspect }).or_default() += step;
-            }
-        }
-        effect.retain(|_, amount| *amount != 0);
-        effect
+    pub fn changes_since(&self, before: &Reading, naming: &Naming) -> Vec<RowChange> {
+        let tables = unshared(&before.tables, &self.tables)
+            .flat_map(|(name, old, new)| tables::changes(name, old, new));
+        let keys = keyspace::changes(&before.keys, &self.keys, self.at_ms, naming);
+        tables.chain(keys).chain(files::changes(&before.files, &self.files)).collect()
     }
 
     /// The stores of the keys that expire.
     pub fn expiring(&self, naming: &Naming) -> BTreeSet<Store> {
-        self.written
-            .iter()
-            .filter(|(_, state)| state.expires)
-            .map(|(source, _)| source.store(naming))
-            .collect()
-    }
-
-    /// The copies of each order.
-    pub fn copies(&self, naming: &Naming) -> BTreeMap<u64, Copies> {
-        let mut all: BTreeMap<u64, Copies> = BTreeMap::new();
-        for (source, state) in self.written.iter().filter(|(_, state)| !state.orders.is_empty()) {
-            let store = source.store(naming);
-            for (order, count) in &state.orders {
-                *all.entry(*order).or_default().entry(store.clone()).or_default() += count;
-            }
-        }
-        all
+        let keys = self.keys.iter().filter(|(_, key)| key.expires_ms > 0);
+        keys.map(|(name, _)| keyspace::store(name, naming)).collect()
     }
 }
 
@@ -137,139 +120,207 @@ pub(crate) fn is_table(target: &str, table: &str) -> bool {
 
 pub(crate) struct Gauge<'a> {
     pub sql: Sql<'a>,
-    pub now: Reading,
-    /// The time that its readings have taken.
-    pub spent: Duration,
     pub cache: Cache<'a>,
+    pub now: Reading,
+    pub background: Background,
+    /// The copies of each order now.
+    pub copies: BTreeMap<u64, Copies>,
+    /// The reasons why some data is not compared.
+    pub unread: BTreeSet<String>,
+    /// The time that its readings and resets have taken.
+    pub spent: Duration,
+
+    ctx: &'a Context,
+    accepted: &'a Accepted,
     mark: String,
-    tables: BTreeMap<String, Table>,
-    /// The tables that any run has written, and the keys that several have.
-    watched: BTreeSet<Source>,
-    /// The keys that the newest run has written, and those of earlier ones.
-    touched: BTreeSet<Source>,
-    once: BTreeSet<Source>,
-    /// The tables whose definitions runs have changed.
-    altered: BTreeSet<String>,
+    /// `None` if the files are not read.
+    mount: Option<PathBuf>,
+    reads_cache: bool,
+    /// The checksums of the tables that are too large for a copy.
+    oversized: BTreeMap<String, String>,
+    /// The tables that any run has written, and the forms of the writes so far.
+    watched: BTreeSet<String>,
+    known_writes: BTreeSet<u32>,
+    is_schema_changing: bool,
 }
 
 impl<'a> Gauge<'a> {
-    pub fn new(ctx: &'a Context, mark: &str) -> Gauge<'a> {
-        let (now, spent, tables, watched, touched, once, altered) = Default::default();
+    pub fn new(ctx: &'a Context, accepted: &'a Accepted, mark: &str, reads_files: bool) -> Gauge<'a> {
         Gauge {
             sql: Sql::new(ctx),
             cache: Cache::new(ctx),
+            now: Reading::default(),
+            background: Background::default(),
+            copies: BTreeMap::new(),
+            unread: BTreeSet::new(),
+            spent: Duration::ZERO,
+            ctx,
+            accepted,
             mark: mark.to_owned(),
-            now,
-            spent,
-            tables,
-            watched,
-            touched,
-            once,
-            altered,
+            mount: reads_files.then(|| ctx.place.mounts().join("n1")),
+            reads_cache: true,
+            oversized: BTreeMap::new(),
+            watched: BTreeSet::new(),
+            known_writes: BTreeSet::new(),
+            is_schema_changing: false,
         }
     }
 
-    /// Reads the definitions of the tables with these names, or of all.
-    async fn define(&mut self, names: Option<&BTreeSet<String>>) -> Res<()> {
-        let tables = Table::definitions(&mut self.sql, names).await?;
-        self.tables
-            .retain(|table, _| names.is_some_and(|names| !names.iter().any(|name| is_table(name, table))));
-        self.tables.extend(tables);
+    pub fn reads_files(&self) -> bool {
+        self.mount.as_ref().is_some_and(|mount| mount.read_dir().is_ok_and(|mut it| it.next().is_some()))
+    }
+
+    fn leave_unread(&mut self, why: String) {
+        if self.unread.insert(why.clone()) {
+            self.ctx.note(&why);
+        }
+    }
+
+    async fn note_oversized(&mut self, name: String, definition: &Definition) -> Res<()> {
+        if self.accepted.ignores(&tables::store(&name).rows()) {
+            self.oversized.insert(name, String::new());
+            return Ok(());
+        }
+
+        let checksum = definition.checksum(&mut self.sql).await?;
+        if self.oversized.insert(name.clone(), checksum.clone()).is_some_and(|before| before != checksum) {
+            self.leave_unread(format!(
+                "the table {name} changes, and is not compared, because all tables may have {} MiB; use less data, or accept `ignore table {name}`",
+                BYTES_MAX >> 20
+            ));
+        }
         Ok(())
     }
 
-    /// Reads the tables that are not watched. Returns those that have changed since the last time, and watches them.
-    pub async fn survey(&mut self) -> Res<Vec<String>> {
-        self.define(None).await?;
-        let mut changed = Vec::new();
-        for (name, table) in
-            self.tables.iter().filter(|(name, _)| !self.watched.contains(&Source::table(name)))
+    /// Reads the definitions. New tables get a copy, the smallest first, while there is room.
+    async fn define(&mut self) -> Res<()> {
+        let mut definitions = Definition::all(&mut self.sql).await?;
+        self.now.tables.retain(|name, table| definitions.get(name) == Some(&table.definition));
+        definitions.retain(|name, _| !self.now.tables.contains_key(name));
+
+        let mut new = Vec::new();
+        for (name, definition) in definitions {
+            match self.oversized.contains_key(&name) {
+                true => self.note_oversized(name, &definition).await?,
+                false => {
+                    new.extend(Table::measure(definition, &mut self.sql).await?.map(|table| (name, table)))
+                }
+            }
+        }
+        new.sort_by_key(|(_, table)| table.bytes);
+
+        let mut bytes: u64 = self.now.tables.values().map(|table| table.bytes).sum();
+        for (name, table) in new {
+            bytes += table.bytes;
+            if bytes > BYTES_MAX {
+                self.note_oversized(name, &table.definition).await?;
+            } else {
+                let mut table = Rc::new(table);
+                Table::refresh(&mut table, &mut self.sql).await?;
+                self.now.tables.insert(name, table);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns false if a definition is outdated.
+    async fn read_tables(&mut self, is_survey: bool) -> Res<bool> {
+        let mut is_current = true;
+        for (_, table) in
+            self.now.tables.iter_mut().filter(|(name, _)| is_survey || self.watched.contains(*name))
         {
-            let state = Rc::new(table.totals(&mut self.sql).await?.unwrap_or_default());
-            if Rc::make_mut(&mut self.now.surveyed)
-                .insert(Source::table(name), state.clone())
-                .is_some_and(|before| before != state)
-            {
-                changed.push(name.clone());
+            is_current &= Table::refresh(table, &mut self.sql).await?;
+        }
+        Ok(is_current)
+    }
+
+    async fn read_others(&mut self) -> Res<()> {
+        if self.reads_cache {
+            match keyspace::read(&mut self.cache, &self.now.keys).await? {
+                Ok(keys) => self.now.keys = Rc::new(keys),
+                Err(why) => {
+                    self.reads_cache = false;
+                    self.leave_unread(why);
+                }
             }
         }
 
-        self.watched.extend(changed.iter().map(|name| Source::table(name)));
-        Ok(changed)
-    }
-
-    /// Begins a run. The keys that only the last one has written are no longer read.
-    pub fn next_run(&mut self) {
-        self.once.append(&mut self.touched);
-    }
-
-    /// Lets the next reading include each key that was ever written.
-    pub fn recall_keys(&mut self) {
-        self.touched.append(&mut self.once);
-    }
-
-    /// Leaves out what the runs without a fault have shown to be needless.
-    pub fn narrow(&mut self, usual: &Effect) {
-        for (name, table) in &mut self.tables {
-            table.narrow(|aspect| {
-                usual.contains_key(&Measure { store: (Service::Sql, name.clone()), aspect })
-            });
-        }
-    }
-
-    async fn watch(&mut self, requests: &[Request]) -> Res<()> {
-        let targets = || {
-            requests.iter().flat_map(|request| request.targets.iter().map(move |target| (request, target)))
-        };
-        self.altered
-            .extend(targets().filter(|(it, _)| it.change == Change::Schema).map(|(_, table)| table.clone()));
-        if !self.altered.is_empty() {
-            self.define(Some(&self.altered.clone())).await?;
-        }
-
-        for (request, target) in targets() {
-            let source =
-                Source { service: request.service, database: request.database, name: target.clone() };
-            match request.service {
-                Service::Sql if self.watched.contains(&source) => {}
-                Service::Sql => self
-                    .watched
-                    .extend(self.tables.keys().filter(|it| is_table(target, it)).map(|it| Source::table(it))),
-                Service::Cache if self.once.contains(&source) => drop(self.watched.insert(source)),
-                Service::Cache => drop(self.touched.insert(source)),
+        match self.mount.as_ref().map(|mount| files::read(mount, &self.now.files, self.accepted)) {
+            Some(Ok(files)) => self.now.files = Rc::new(files),
+            Some(Err(why)) => {
+                self.mount = None;
+                self.leave_unread(format!(
+                    "the files are not compared: {why}; accept `ignore files FOLDER/*`"
+                ));
             }
+            None => {}
         }
         Ok(())
     }
 
-    async fn read_table(&mut self, name: &str) -> Res<Option<State>> {
-        match self.tables.get_mut(name) {
-            Some(table) => table.read(&mut self.sql, &self.mark).await,
-            None => Ok(Some(State::default())),
+    /// The orders that a row stores. A key that expires stores none, and the fields of a hash are no copies of its name.
+    fn orders_of(&self, store: &Store, row: Option<&Row>) -> BTreeSet<u64> {
+        let is_key = store.area == Area::Keys;
+        let Some(row) = row.filter(|row| !is_key || row[EXPIRES].as_deref() == Some("no")) else {
+            return BTreeSet::new();
+        };
+
+        let cells = row.iter().filter(|(name, _)| !(is_key && *name == KEY && row.contains_key(FIELD)));
+        cells.flat_map(|(_, value)| value).flat_map(|text| orders_in(text.as_bytes(), &self.mark)).collect()
+    }
+
+    fn follow(&mut self, RowChange { store, old, new, .. }: &RowChange) {
+        if matches!(store.area, Area::Table | Area::Definition) {
+            self.watched.insert(store.name.clone());
+        }
+
+        for (row, step) in [(new, 1), (old, -1)] {
+            for order in self.orders_of(store, row.as_ref()) {
+                let copies = self.copies.entry(order).or_default();
+                let count = copies.entry(store.clone()).or_default();
+                *count = count.saturating_add_signed(step);
+                copies.retain(|_, count| *count > 0);
+            }
         }
     }
 
-    /// Reads what these requests and earlier ones have written.
-    pub async fn read(&mut self, requests: &[Request]) -> Res<Reading> {
+    async fn refresh(&mut self, is_survey: bool, naming: &Naming) -> Res<()> {
         let began = Instant::now();
-        self.watch(requests).await?;
+        let before = self.now.clone();
 
-        for source in &self.watched | &self.touched {
-            let state = match source.service {
-                Service::Cache => self.cache.state(source.database, &source.name, &self.mark).await?,
-                Service::Sql => match self.read_table(&source.name).await? {
-                    Some(state) => state,
-                    // `--before` has changed its definition.
-                    None => {
-                        self.define(None).await?;
-                        self.read_table(&source.name).await?.unwrap_or_default()
-                    }
-                },
-            };
-            self.now.written.insert(source, Rc::new(state));
+        if !self.read_tables(is_survey).await? || is_survey || self.is_schema_changing {
+            self.define().await?;
         }
+        self.read_others().await?;
+        self.now.at_ms = (plait_control::events::now_us() / 1000).cast_signed();
 
+        // No order is older than the first reading.
+        if before.at_ms > 0 {
+            self.now.changes_since(&before, naming).iter().for_each(|change| self.follow(change));
+        }
         self.spent += began.elapsed();
-        Ok(self.now.clone())
+        Ok(())
+    }
+
+    /// Reads everything. Returns the tables that have changed although they were not watched.
+    pub async fn survey(&mut self, naming: &Naming) -> Res<Vec<String>> {
+        let watched = self.watched.clone();
+        self.refresh(true, naming).await?;
+        Ok(self.watched.difference(&watched).cloned().collect())
+    }
+
+    /// Reads what these requests and earlier ones have written. A new kind of write may have changed any table.
+    pub async fn read(&mut self, requests: &[Request], naming: &Naming) -> Res<()> {
+        let mut is_survey = self.now.at_ms == 0;
+        for request in requests.iter().filter(|it| it.service == Service::Sql) {
+            self.is_schema_changing |= request.change == Change::Schema;
+            is_survey |= request.is_stored && self.known_writes.insert(request.key);
+
+            for target in request.targets.iter().filter(|it| !self.watched.contains(*it)).collect::<Vec<_>>()
+            {
+                self.watched.extend(self.now.tables.keys().filter(|table| is_table(target, table)).cloned());
+            }
+        }
+        self.refresh(is_survey, naming).await
     }
 }

@@ -2,9 +2,9 @@
 
 use crate::baseline::Baseline;
 use crate::cases::{Fate, Tried};
-use crate::effect::{code, told};
 use crate::judge::Damage;
 use crate::runs::Ran;
+use crate::trace::code;
 use crate::{Options, WAIT_LIMIT, reaction};
 use plait_control::aim::{Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
 use plait_control::context::Context;
@@ -74,6 +74,8 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::Conflict => format!("{name} meets a conflict (error 1213)"),
         Failure::Refused if request.service == Service::Sql => format!("{name} is refused (error 1047)"),
         Failure::Refused => format!("{name} is refused (READONLY)"),
+        Failure::ReadOnly => format!("the server becomes read-only at {name} (error 1290)"),
+        Failure::LockTimeout => format!("{name} waits too long for a lock (error 1205)"),
         Failure::Race => format!("a second order passes before {name}"),
         Failure::PipelineLost => format!("all answers to the pipeline that begins with {name} are lost"),
         Failure::AnswerLate => format!("the answer to {name} is late"),
@@ -113,7 +115,7 @@ fn answer(request: &Request, is_muted: bool) -> String {
             None if request.kind == Kind::Write && !request.is_stored => "ok, changes nothing".to_owned(),
             None => "ok, committed".to_owned(),
         },
-        (_, Outcome::Done) => "ok".to_owned(),
+        (_, Outcome::Done) => request.returned.as_ref().map_or("ok".to_owned(), |it| format!("ok: {it}")),
     }
 }
 
@@ -194,6 +196,8 @@ pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
 
     let flags = [
         (options.autocommit_conflicts, " --autocommit-conflicts".to_owned()),
+        (options.reset, " --reset".to_owned()),
+        (options.no_values, " --no-values".to_owned()),
         (options.stale_reads, " --stale-reads".to_owned()),
         (options.lost_writes, " --lost-writes".to_owned()),
         (options.late_by != LATE_BY, format!(" --late-by {}ms", options.late_by.as_millis())),
@@ -228,7 +232,8 @@ pub(crate) fn findings(
             .copies
             .keys()
             .filter(|store| was_awaited && !baseline.usual.copies.contains_key(store));
-        let kept = elsewhere.next().map(|(_, name)| format!(" The order's name is still in {}.", code(name)));
+        let kept =
+            elsewhere.next().map(|store| format!(" The order's name is still in {}.", code(&store.name)));
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
@@ -236,7 +241,7 @@ pub(crate) fn findings(
             request: request.shape.clone(),
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,
-            effect: told(&ran.differences),
+            effect: ran.differences.iter().map(|it| it.clause(!options.no_values).to_owned()).collect(),
             repeat: repeat(ctx, options, tried.case),
             cases: vec![tried.case.to_string()],
             sequence: sequence(ran),

@@ -1,8 +1,9 @@
 //! Watches the application while no command runs. What it keeps sending then is *background*, and gets no failure.
 
-use crate::effect::{Measure, code};
+use crate::check::{Area, Store};
 use crate::runs::{Ran, Runner};
 use crate::stage::QUIET;
+use crate::trace::code;
 use plait_control::aim::{Change, Client, Kind, REQUESTS_MAX, Request};
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
@@ -61,8 +62,11 @@ impl Runner<'_> {
         self.stage.shell.mark().find().iter().any(|(_, role)| *role == COMMAND)
     }
 
-    /// Starts the workers, and learns the background. Returns the measures that it moves.
-    pub async fn watch_idle(&mut self) -> Res<BTreeSet<Measure>> {
+    /// Starts the workers, and learns the background. Returns the keys and files that they have made at their start.
+    pub async fn watch_idle(&mut self) -> Res<BTreeSet<Store>> {
+        self.gauge.survey(&self.naming).await?;
+        let first = self.gauge.now.clone();
+
         let proxy = &self.stage.proxy;
         for worker in &self.stage.workers {
             worker.start(proxy).await?;
@@ -74,14 +78,13 @@ impl Runner<'_> {
             return Ok(BTreeSet::new());
         }
 
-        self.gauge.survey().await?;
         let (began, mut seen) = (Instant::now(), BTreeSet::new());
         for round in 0.. {
             let before = self.gauge.now.clone();
             sleep(if round == 0 { LINGER } else { WINDOW }).await;
             self.stage.workers.iter().try_for_each(|worker| worker.check())?;
             let requests = proxy.take().await?.requests;
-            let moved = self.gauge.read(&requests).await?.effect_since(&before, &self.naming);
+            self.gauge.read(&requests, &self.naming).await?;
 
             // A slow poll may not come again in the last round.
             if !requests.iter().any(is_work) {
@@ -96,7 +99,16 @@ impl Runner<'_> {
                 Some(new) if began.elapsed() > self.rest_limit() => return Err(never_rests(new)),
                 None if round > 0 => {
                     self.naming.background.extend(of_data().map(Request::habit));
-                    return Ok(moved.into_keys().collect());
+                    for change in self.gauge.now.changes_since(&before, &self.naming) {
+                        self.gauge.background.add(change);
+                    }
+
+                    let made =
+                        before.changes_since(&first, &self.naming).into_iter().filter(|it| it.new.is_some());
+                    return Ok(made
+                        .map(|it| it.store)
+                        .filter(|it| matches!(it.area, Area::Keys | Area::Files))
+                        .collect());
                 }
                 _ => {}
             }

@@ -1,11 +1,12 @@
 //! Decides whether a run has done harm: by the copies of its order, by the user's checks, or by its effect.
 
 use crate::Options;
+use crate::check::{Area, Checker, Difference, Store};
+use crate::data::Copies;
 use crate::data::sql::{SHOWN_CHARS_MAX, Sql};
-use crate::data::{Copies, Store};
-use crate::effect::{Amount, Aspect, Difference, Effect, Measure, ONE, Usual, code, writes_to};
 use crate::runs::Ran;
 use crate::shell::{Exit, Shell};
+use crate::trace::{Usual, code, writes_to};
 use plait_control::aim::{Change, Naming, Request, Service, plain};
 use plait_control::fail::{Fail, Res};
 
@@ -60,6 +61,7 @@ pub(crate) async fn broken(
     for (check, query) in options.checks.iter().enumerate() {
         if let Some(row) = sql.rows(query).await?.first() {
             let (query, row) = (plain(query, SHOWN_CHARS_MAX), plain(&row.join(", "), SHOWN_CHARS_MAX));
+            let row = if options.no_values { "…" } else { &row };
             return Ok(Some(
                 Damage::Broken(check).told(format!("the check `{query}` returned the row ({row})")),
             ));
@@ -89,7 +91,7 @@ pub(crate) fn miscounted(
         usual
             .iter()
             .filter(|(store, _)| counts(store))
-            .map(|(store, usual)| (&store.1, copies.get(store).copied().unwrap_or(0), *usual))
+            .map(|(store, usual)| (&store.name, copies.get(store).copied().unwrap_or(0), *usual))
     };
     let place = |is_wrong: fn(usize, usize) -> bool| {
         let names: Vec<&str> = all()
@@ -118,9 +120,10 @@ pub(crate) fn miscounted(
     )
 }
 
-/// Compares one run with the usual ones.
+/// Decides whether the differences of a run prove a harm to its order.
 pub(crate) struct Comparison<'a> {
     pub usual: &'a Usual,
+    pub checker: &'a Checker,
     pub naming: &'a Naming,
     pub ran: &'a Ran,
 }
@@ -128,120 +131,47 @@ pub(crate) struct Comparison<'a> {
 impl Comparison<'_> {
     /// True if the run has also changed the target of this write in another way, which may have made up for it.
     fn has_other_way(&self, write: &Request) -> bool {
-        let shape = |target: &String| {
-            if write.service == Service::Sql { target.clone() } else { self.naming.key_shape(target) }
+        let store = |target: &String| match write.service {
+            Service::Sql => Store { area: Area::Table, name: target.clone() },
+            Service::Cache => Store { area: Area::Keys, name: self.naming.key_shape(target) },
         };
-        let mut stores = write.targets.iter().map(|target| (write.service, shape(target)));
+        let mut stores = write.targets.iter().map(store);
         stores
             .any(|store| self.usual.unusual(&self.ran.requests).any(|it| writes_to(it, &store, self.naming)))
     }
 
-    /// The writes that were repeated or left out, and whose result no measure would show.
-    fn unmeasured(&self) -> Vec<Difference> {
-        let usual = self.usual;
-        let uses_sql = usual.writes.iter().any(|(write, _)| write.service == Service::Sql);
-        let is_measured =
-            |write: &Request| usual.effect.keys().any(|it| writes_to(write, &it.store, self.naming));
-        let is_transient = |write: &Request| {
-            write.change != Change::Opaque
-                && usual.transient.iter().any(|store| writes_to(write, store, self.naming))
-        };
-        let matters = |(write, found, usual): &(&Request, usize, usize)| {
-            let piles_up = match write.change {
-                Change::Accumulates | Change::Opaque => !write.is_poll,
-                // Beside a table, this is usually a job, whose result is measured.
-                Change::Adds => !uses_sql,
-                Change::Sets | Change::Schema => write.publishes(),
-            };
-            let is_repeated = found > usual && piles_up && !is_measured(write) && !is_transient(write);
-            let is_missing = found < usual
-                && self.ran.successes() > 0
-                && (write.service == Service::Sql || write.publishes() || !uses_sql);
-            (is_repeated || is_missing) && !self.has_other_way(write)
-        };
-
-        let difference = |(write, found, usual): (&Request, usize, usize)| Difference {
-            measure: Measure {
-                store: (write.service, String::new()),
-                aspect: Aspect::Commits(write.shape.clone()),
-            },
-            found: found as Amount * ONE,
-            usual: usual as Amount * ONE,
-        };
-        usual.counted(&self.ran.requests).filter(matters).map(difference).collect()
-    }
-
-    /// True if a command that has failed has left this effect, and a usual run could have stopped at that point.
-    /// A mail for an order that was rolled back is a part of the usual effect too, but never comes without that order.
-    fn is_harmless_rest(&self, effect: &Effect) -> bool {
-        let (usual, ran) = (self.usual, self.ran);
-        let writes = || {
-            usual.counted(&ran.requests).map(|(write, found, usual)| (write, found > usual * ran.successes()))
-        };
-        let shows_in = |write: &Request, effect: &Effect| {
-            effect.keys().any(|it| writes_to(write, &it.store, self.naming))
-        };
-        let is_skipped = |write: &Request| {
-            let matters = write.service == Service::Sql || shows_in(write, &usual.effect);
-            matters
-                && !writes().any(|(other, is_stored)| {
-                    is_stored
-                        && (other.key == write.key
-                            || other.targets == write.targets && write.change == Change::Sets)
-                })
-        };
-
-        let mut after_gap = writes().skip_while(|(write, _)| !is_skipped(write));
-        let is_new = |write: &Request| {
-            write.change != Change::Sets
-                || writes().take_while(|(it, _)| !is_skipped(it)).all(|(it, _)| it.targets != write.targets)
-        };
-        let has_gone_on = after_gap.any(|(write, is_stored)| {
-            is_stored && is_new(write) && shows_in(write, effect) && shows_in(write, &usual.effect)
-        });
-        !has_gone_on && usual.is_harmless_part(effect, ran)
-    }
-
-    fn of_race(&self, (pair, usual_successes): &(Effect, usize)) -> Vec<Difference> {
-        let (usual, ran) = (self.usual, self.ran);
-        let mut differences = usual.compare(&ran.effect, pair);
-        if ran.successes() > *usual_successes {
-            let [found, usual] = [ran.successes(), *usual_successes].map(|count| count as Amount * ONE);
-            differences.push(Difference {
-                measure: Measure { store: Store::default(), aspect: Aspect::Successes },
-                found,
-                usual,
-            });
-        } else if ran.successes() < 2 {
-            let done = if ran.successes() == 1 { &usual.effect } else { &Effect::new() };
-            let rest =
-                usual.compare(&ran.effect, done).into_iter().map(|it| (it.measure, it.found - it.usual));
-            if self.is_harmless_rest(&rest.collect()) {
-                differences.clear();
-            }
+    pub fn harm(&self) -> Option<Harm> {
+        if self.usual.copies.is_empty() {
+            return self.harm_in_trace();
         }
-        differences
+        self.harm_to_copies().or_else(|| self.repeated_change())
     }
 
-    /// The differences that need an explanation.
-    pub fn differences(&self) -> Vec<Difference> {
-        let (usual, ran) = (self.usual, self.ran);
-        if ran.orders.len() > 1 {
-            return usual.pair.as_ref().map(|pair| self.of_race(pair)).unwrap_or_default();
-        }
+    /// The harm if the order's own row was changed twice in a way that no amount shows, as by an appended text.
+    fn repeated_change(&self) -> Option<Harm> {
+        let shows = |write: &Request, Difference { column, is_amount, .. }: &Difference| {
+            !is_amount
+                && self.usual.copies.contains_key(&column.store)
+                && writes_to(write, &column.store, self.naming)
+        };
+        let is_proved = |write: &Request| {
+            write.change == Change::Accumulates
+                && !self.has_other_way(write)
+                && self.ran.differences.iter().any(|it| shows(write, it))
+        };
 
-        let differences = usual.compare(&ran.effect, &usual.effect);
-        let is_explained = ran.successes() == 0 && self.is_harmless_rest(&ran.effect);
-        if differences.is_empty() || is_explained { self.unmeasured() } else { differences }
+        let mut writes = self.usual.counted(&self.ran.requests);
+        let (write, found, _) = writes
+            .find(|(write, found, usual)| *found > usual * self.ran.orders.len() && is_proved(write))?;
+        Some(Damage::Doubled.told(format!("{} is committed {}", code(&write.shape), times(found))))
     }
 
     /// The harm to the rows that have an order's name.
     pub fn harm_to_copies(&self) -> Option<Harm> {
         let (usual, ran) = (self.usual, self.ran);
-        // The second order of a race may rightly overwrite the first one's name. The store of `--orders` has no name.
-        let counts = |store: &Store| match ran.orders.len() {
-            1 => !usual.is_compensated(store, &ran.effect),
-            _ => store.1.is_empty() || usual.grows(store),
+        let counts = |store: &Store| {
+            let is_replaced = ran.orders.len() > 1 && usual.overwritten.contains(store);
+            !is_replaced && !self.checker.is_compensated(store, &ran.effect)
         };
         ran.orders
             .iter()
@@ -249,20 +179,20 @@ impl Comparison<'_> {
     }
 
     /// The harm for a command that stores no name: a write came twice or never, and the data shows that.
-    pub fn harm_in_trace(&self) -> Option<Harm> {
+    fn harm_in_trace(&self) -> Option<Harm> {
         let (usual, ran) = (self.usual, self.ran);
         if ran.orders.len() > 1 || ran.successes() == 0 {
             return None;
         }
 
-        let uses_sql = usual.effect.keys().any(|measure| measure.store.0 == Service::Sql);
+        let uses_sql = self.checker.stores().any(|store| store.area == Area::Table);
         usual.counted(&ran.requests).find_map(|(write, found, usual_times)| {
-            let shows = |Difference { measure, .. }: &Difference| {
+            let shows = |Difference { column, .. }: &Difference| {
                 // A job that stays in its queue is no lasting effect.
-                let is_lasting = usual.effect.keys().any(|it| it.store == measure.store);
+                let is_lasting = self.checker.stores().any(|it| *it == column.store);
                 is_lasting
-                    && writes_to(write, &measure.store, self.naming)
-                    && !usual.is_compensated(&measure.store, &ran.effect)
+                    && writes_to(write, &column.store, self.naming)
+                    && !self.checker.is_compensated(&column.store, &ran.effect)
             };
             let is_own = write.service == Service::Sql || !uses_sql;
             let has_left_nothing = stored_nothing(ran) && found == 0;
@@ -270,9 +200,12 @@ impl Comparison<'_> {
                 && (has_left_nothing || ran.differences.iter().any(shows))
                 && !self.has_other_way(write);
 
+            let has_piled_up =
+                write.change != Change::Sets || ran.differences.iter().any(|it| it.is_amount && shows(it));
+
             let name = code(&write.shape);
             match found.cmp(&usual_times) {
-                std::cmp::Ordering::Greater if is_proved => {
+                std::cmp::Ordering::Greater if is_proved && has_piled_up => {
                     Some(Damage::Doubled.told(format!("{name} is committed {}", times(found))))
                 }
                 std::cmp::Ordering::Less if is_proved => {

@@ -3,40 +3,49 @@
 //! It is a trial, in these steps:
 //! 1. `idle` and `baseline` learn what the application sends and changes without a fault.
 //! 2. `cases` chooses the failures.
-//! 3. `attempt` tries each case. `stage` runs the command, the front doors make the failure, and `judge` looks at the `data`.
+//! 3. `attempt` tries each case. `stage` runs the command, the front doors make the failure, and `data` reads what has changed.
+//!    `check` compares that with the `references`, and `judge` decides whether a difference proves a harm.
 //! 4. `closing` counts everything again. `finding` and `review` explain the result, and `verdict` sums up.
 //!
 //! Invariant: a sweep is valid only if each write has had its failures, and no traffic was seen to pass the doors by.
 
+mod accepted;
 mod attempt;
 mod baseline;
 mod bypass;
 mod cases;
 mod census;
+mod check;
 mod closing;
 mod data;
-mod effect;
 mod finding;
 mod idle;
 mod judge;
 mod junit;
+mod peers;
 mod proxy;
 mod reaction;
+mod references;
 mod review;
 mod rubric;
 mod runs;
 mod shell;
 mod stage;
 mod strays;
+mod trace;
+mod unseen;
 mod verdict;
 mod workers;
 
+pub use accepted::ACCEPTED_FILE;
+pub use data::reset::Triggers;
 pub use finding::Finding;
-pub use review::{ACCEPTED_FILE, Group};
+pub use review::Group;
 pub use rubric::{Rubric, Rule};
 pub use shell::{ASIDE_VARIABLE, EndCommands};
 pub use verdict::{Counts, Swept};
 
+use accepted::Accepted;
 use cases::{Choice, Fate, Tried};
 use plait_control::aim::{Case, Failure};
 use plait_control::context::{Context, Step};
@@ -48,7 +57,6 @@ use plait_control::service::Services;
 use plait_control::{home, text};
 use plait_site::doors::{self, LeaveDoors};
 use plait_trial::{Setup, Trial, check_out};
-use review::Accepted;
 use runs::Runner;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -73,6 +81,8 @@ pub struct Options {
     /// Commands that run before each order, and before its checks.
     pub before: Option<String>,
     pub settle: Option<String>,
+    /// Undoes each run, so that all begin with the same data.
+    pub reset: bool,
     /// Commands that run during the whole sweep.
     pub workers: Vec<String>,
     /// If there are any, only these are tried.
@@ -94,11 +104,19 @@ pub struct Options {
     /// The longest time for any one command.
     pub command_limit: Duration,
     pub junit: Option<PathBuf>,
+    /// The directory for the verdict and the report. `None`: a new one in the cluster's.
+    pub out: Option<PathBuf>,
+    /// Keeps the values of rows and keys out of all output.
+    pub no_values: bool,
     /// Set if the sweep grades an assignment.
     pub rubric: Option<Rubric>,
 }
 
 impl Options {
+    fn prepares(&self) -> bool {
+        self.reset || self.before.is_some()
+    }
+
     fn has_checks(&self) -> bool {
         self.checks.len() + self.check_commands.len() > 0 || self.rubric.is_some()
     }
@@ -168,6 +186,7 @@ async fn try_all(
     let (began, mut noted, mut harmful) = (Instant::now(), Instant::now(), 0);
     let mut open: Vec<&mut Tried> = cases.iter_mut().filter(|tried| tried.fate == Fate::OutOfTime).collect();
     let count = open.len();
+    let mut told = BTreeSet::new();
     let (mut patient, mut is_alive) = (BTreeSet::new(), true);
 
     for (done, tried) in open.iter_mut().enumerate() {
@@ -175,7 +194,8 @@ async fn try_all(
             break;
         }
 
-        let connection = runner.baseline.requests[tried.request.expect("it is to be tried")].connection;
+        let request = &runner.baseline.requests[tried.request.expect("it is to be tried")];
+        let connection = (request.connection, request.commits);
         let is_late = tried.case.failure == Failure::AnswerLate
             && !runner.options.all
             && runner.options.cases.is_empty();
@@ -212,9 +232,64 @@ async fn try_all(
         if is_late && tried.fate == Fate::Sound && tried.runs[0].has_waited(&runner.baseline) {
             patient.insert(connection);
         }
+        if tried.fate == Fate::Harmful && runner.options.rubric.is_none() && told.insert(tried.why.clone()) {
+            runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
+        }
         harmful += usize::from(tried.fate == Fate::Harmful);
     }
     Ok(())
+}
+
+async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Option<Instant>) -> Res<Swept> {
+    let (ctx, options) = (run.ctx, runner.options);
+    let mut triggers = None;
+    if options.reset {
+        ctx.note("--reset undoes each change after the first order, also those of other clients");
+        run.on_failure(triggers.insert(Triggers::read(&mut runner.gauge.sql).await?))?;
+    }
+    run.step("record", "running the command without a fault", async |step| {
+        runner.record(step, triggers).await
+    })
+    .await?;
+
+    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none();
+    let mut cases = Choice {
+        baseline: &runner.baseline,
+        options,
+        accepted: &runner.subject.accepted,
+        judges_races: runner.judges_races(),
+        shares_locks,
+    }
+    .cases();
+    runner.gauge.spent = Duration::ZERO;
+    run.step("cases", "failing each request in turn", async |step| {
+        try_all(runner, &mut cases, ends, step).await
+    })
+    .await?;
+    let doubts = run
+        .step("recount", "counting everything again", async |step| runner.finish(&mut cases, step).await)
+        .await?;
+
+    let groups = review::groups(runner, &mut cases)?;
+    let swept = verdict::finish(trial, runner, &cases, groups, doubts).await?;
+    if let Some(path) = &options.junit {
+        home::write(path, &junit::document(&swept, &runner.baseline, &cases))?;
+    }
+
+    Ok(swept)
+}
+
+/// Ends the application, and does the last reset. That also follows a failure or Ctrl-C.
+async fn restore(Runner { ctx, stage, mut gauge, naming, start, .. }: Runner<'_>) -> Res<()> {
+    stage.shell.end_leftovers();
+    drop(stage);
+    let Some(start) = start else { return Ok(()) };
+
+    // A query may have been cancelled halfway.
+    gauge.sql = data::sql::Sql::new(ctx);
+    gauge.survey(&naming).await?;
+    gauge.reset(&start, &naming).await?;
+    gauge.check_complete()
 }
 
 async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept> {
@@ -230,33 +305,17 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
     }
 
     run.on_failure(&shell::EndCommands {})?;
-    let trial = Trial::begin(ctx, Setup { name: "sweep", processes: 2, ..Setup::default() })?;
+    let trial = Trial::begin(
+        ctx,
+        Setup { name: "sweep", processes: 2, out: options.out.clone(), ..Setup::default() },
+    )?;
     let mut runner = Runner::new(&trial, options, subject).await?;
-    run.step("record", "running the command without a fault", async |step| runner.record(step).await).await?;
+    let swept = Box::pin(examine(run, &trial, &mut runner, ends)).await;
+    let swept = match (swept, restore(runner).await) {
+        (Err(fail), Err(second)) => Err(fail.leaving(&format!("The data is NOT reset: {}.", second.why))),
+        (swept, restored) => restored.and(swept),
+    }?;
 
-    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none();
-    let mut cases =
-        Choice { baseline: &runner.baseline, options, judges_races: runner.judges_races(), shares_locks }
-            .cases();
-    runner.gauge.spent = Duration::ZERO;
-    run.step("cases", "failing each request in turn", async |step| {
-        try_all(&mut runner, &mut cases, ends, step).await
-    })
-    .await?;
-    let doubts = run
-        .step("recount", "counting everything again", async |step| runner.finish(&mut cases, step).await)
-        .await?;
-
-    let mut groups = review::groups(&runner, &subject.accepted, &cases);
-    if options.accept {
-        subject.accepted.accept(options, &mut groups)?;
-    }
-    let swept = verdict::finish(&trial, &runner, &cases, groups, doubts).await?;
-    if let Some(path) = &options.junit {
-        home::write(path, &junit::document(&swept, &runner.baseline, &cases))?;
-    }
-
-    drop(runner);
     if site.is_some() {
         run.step("site", "giving the site its own ports back", async |_| LeaveDoors {}.undo(ctx).await)
             .await?;

@@ -3,9 +3,9 @@
 //! Invariant: a reaction has a remedy only if the trace shows its whole pattern, and that pattern gives this harm.
 
 use crate::baseline::Baseline;
-use crate::effect::code;
 use crate::judge::Damage;
 use crate::runs::Ran;
+use crate::trace::code;
 use plait_control::aim::{Change, Failure, Kind, Outcome, Request};
 use plait_control::text::counted;
 
@@ -96,12 +96,27 @@ impl Trace<'_> {
             self.failed.may_conflict && !self.failed.commits && (had_written || !next.may_conflict)
         })?;
         let sentence = match next.connection == self.failed.connection {
-            true if self.failure == Failure::Refused => return None,
+            true if matches!(self.failure, Failure::Refused | Failure::ReadOnly | Failure::LockTimeout) => {
+                return None;
+            }
             true => "It sent that statement again, although the error had rolled the whole transaction back.",
             false => "It connected again and sent that statement again, although the transaction was gone.",
         };
         let remedy = "Never repeat one statement of a transaction. After error 1213 or a lost connection, begin it again.";
         reaction(("no transaction", 0), sentence, remedy)
+    }
+
+    fn keeps_half_transaction(&self) -> Option<Reaction> {
+        let is_own = |it: &&Request| it.connection == self.failed.connection && it.kind == Kind::Write;
+        let write = self.earlier.iter().rfind(is_own).filter(|it| it.may_conflict && it.is_stored)?;
+        self.later.iter().find(|it| it.key == write.key && it.is_stored)?;
+
+        let sentence = "It began again without ROLLBACK, although the error had undone only one statement.";
+        reaction(
+            ("no rollback", 0),
+            sentence,
+            "After error 1205, roll the transaction back before you repeat it.",
+        )
     }
 
     fn meets_own_guard(&self) -> Option<Reaction> {
@@ -230,7 +245,15 @@ pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) 
         later: &requests[hit + 1..],
     };
     let proved = match failure {
+        Failure::ReadOnly if damage == Damage::Stuck => reaction(
+            ("read-only", 0),
+            "New connections could write, and those that were open could not.",
+            "Close a connection after error 1290. If your failovers close all connections, accept the line `ignore fault read-only`.",
+        ),
         _ if damage == Damage::Stuck => None,
+        Failure::LockTimeout if damage == Damage::Doubled => {
+            trace.keeps_half_transaction().or_else(|| trace.repeats_write())
+        }
         _ if damage == Damage::Doubled && is_late => {
             reaction(("late", 0), "It stored the order once more, after this run had ended.", "")
         }

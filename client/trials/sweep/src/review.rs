@@ -1,20 +1,20 @@
-//! The differences that only the user can judge, in groups, and the file of those that the user has accepted.
+//! Groups the differences that only the user can judge, and suggests the data to leave out.
 
+use crate::accepted::ignoring;
 use crate::cases::{Fate, Tried};
-use crate::effect::{Aspect, Measure, told, writes_to};
-use crate::runs::Runner;
-use crate::{Options, finding, verdict};
-use plait_control::aim::{Change, Request};
-use plait_control::fail::{Fail, Res};
-use plait_control::{home, text};
+use crate::check::{Area, Column, Store};
+use crate::runs::{Ran, Runner};
+use crate::trace::writes_to;
+use crate::{finding, verdict};
+use plait_control::aim::{Change, Failure, Request};
+use plait_control::fail::Res;
 use serde::Serialize;
-use std::io::ErrorKind;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The usual name of the file, in the working directory.
-pub const ACCEPTED_FILE: &str = "plait-sweep.accepted";
-const HEADING: &str =
-    "# Effects that `plait sweep` has found, and that do no harm. Remove a line to review it again.\n";
+const LOG: &str = "It gets a row for each attempt. Leave it out only if it is a log; --orders can name the real orders instead.";
+const UNACKNOWLEDGED: &str = "A job was not acknowledged, and may run again. Shorten the queue's redelivery time, so that the sweep sees that run.";
+const NEEDS_RULE: &str =
+    "--check can judge it. With --reset, values that depend on earlier orders become comparable.";
 
 /// The cases that have the same unusual effect.
 #[derive(Debug, Clone, Serialize)]
@@ -23,7 +23,9 @@ pub struct Group {
     pub effect: String,
     /// `to-review`, `accepted`, or `note` if the user's own rules decide the verdict.
     pub state: &'static str,
-    /// The failure of its first case as a clause, and the command that repeats that. A measure that varies has no case.
+    /// What helps to judge it, in sentences. It may be empty.
+    pub advice: String,
+    /// The failure of its first case as a clause, and the command that repeats that. A column that varies has no case.
     pub failure: Option<String>,
     pub repeat: Option<String>,
     pub cases: Vec<String>,
@@ -33,109 +35,175 @@ impl Group {
     pub fn is_open(&self) -> bool {
         self.state == "to-review"
     }
+
+    /// Its lines in the file.
+    fn entry(&self) -> String {
+        let example = self.failure.iter().map(|failure| format!("# For example if {failure}.\n"));
+        format!("\n{}{}\n", example.collect::<String>(), self.effect.replace('−', "-"))
+    }
 }
 
-/// The text of the file.
-pub(crate) struct Accepted(String);
-
-fn path(options: &Options) -> &Path {
-    options.accepted.as_deref().unwrap_or(Path::new(ACCEPTED_FILE))
+struct Review<'a> {
+    runner: &'a Runner<'a>,
+    /// The stores that the user may want to leave out, each with the reason.
+    suggested: BTreeMap<Store, &'static str>,
+    groups: Vec<Group>,
 }
 
-/// A line without the differences that typing or an editor makes.
-fn normal(line: &str) -> String {
-    line.replace(['−', '–'], "-").split_whitespace().collect()
+/// The only table that has doubled, if a retry after a plain failure is enough for that.
+fn log_of_attempts(runner: &Runner<'_>, tried: &Tried) -> Option<Store> {
+    let ran = tried
+        .runs
+        .first()
+        .filter(|_| tried.fate == Fate::Harmful && tried.case.failure == Failure::RequestLost)?;
+    let [only] = &ran.differences[..] else { return None };
+    let store = &only.column.store;
+    let usual = &runner.baseline.usual.copies;
+
+    let is_doubled = ran.orders[0].copies.get(store) > Some(usual.get(store)?);
+    (is_doubled && usual.len() > 1 && store.area == Area::Table).then(|| store.clone())
 }
 
-impl Accepted {
-    pub fn read(options: &Options) -> Res<Accepted> {
-        let path = path(options);
-        match std::fs::read(path) {
-            Err(e) if e.kind() == ErrorKind::NotFound && options.accept => {
-                plait_trial::check_out(path).map(|()| Accepted(HEADING.to_owned()))
-            }
-            Err(e) if e.kind() == ErrorKind::NotFound && options.accepted.is_none() => {
-                Ok(Accepted(String::new()))
-            }
-            Err(e) => Err(Fail::usage(format!("can't read {}", path.display()), e.to_string())
-                .next("--accept makes this file")),
-            Ok(bytes) => text::decode(&bytes).map(Accepted).map_err(|_| {
-                Fail::usage(format!("can't read {}", path.display()), "it is neither UTF-8 nor UTF-16")
-                    .next("save it as UTF-8")
+/// These are guesses, so only the user can make them count.
+fn suggestions(runner: &Runner<'_>, cases: &[Tried]) -> BTreeMap<Store, &'static str> {
+    if runner.has_rules() || runner.checker.stores().all(|store| store.area != Area::Table) {
+        return BTreeMap::new();
+    }
+
+    let runs = || cases.iter().flat_map(|tried| &tried.runs);
+    let with_orders: BTreeSet<&Store> =
+        runs().flat_map(|ran| &ran.orders).flat_map(|it| it.copies.keys()).collect();
+    let reason = |store: &Store| match store.area {
+        Area::Files if store.name.ends_with(".log") => Some("These files may be logs."),
+        Area::Keys if with_orders.contains(store) => None,
+        Area::Keys if runner.baseline.has_queue => Some("These keys may be a queue's bookkeeping."),
+        Area::Keys if runner.baseline.expiring.contains(store) => {
+            Some("These keys expire, and may be sessions.")
+        }
+        _ => None,
+    };
+
+    let changed = runs().flat_map(|ran| ran.effect.stores());
+    let stores = changed.chain(runner.checker.varying().into_iter().map(|column| column.store));
+    let logs = cases.iter().filter_map(|tried| Some((log_of_attempts(runner, tried)?, LOG)));
+    stores.filter_map(|store| reason(&store).map(|why| (store, why))).chain(logs).collect()
+}
+
+impl Review<'_> {
+    fn add(&mut self, effect: String, is_accepted: bool, advice: &str, tried: Option<&Tried>) {
+        let runner = self.runner;
+        let case = tried.map(|tried| tried.case.to_string());
+        let state = match runner.has_rules() {
+            _ if is_accepted => "accepted",
+            true => "note",
+            false => "to-review",
+        };
+
+        match self.groups.iter_mut().find(|group| group.effect == effect && group.state == state) {
+            Some(group) => group.cases.extend(case.filter(|case| !group.cases.contains(case))),
+            None => self.groups.push(Group {
+                effect,
+                state,
+                advice: advice.to_owned(),
+                failure: tried.map(|tried| verdict::said(&runner.baseline, tried)),
+                repeat: tried.map(|tried| finding::repeat(runner.ctx, runner.options, tried.case)),
+                cases: Vec::from_iter(case),
             }),
         }
     }
 
-    fn has(&self, effect: &str) -> bool {
-        self.0.split(['\r', '\n']).any(|line| normal(line) == normal(effect))
+    /// Returns false if the store is not one to leave out.
+    fn suggest(&mut self, store: &Store, seen: &str, tried: Option<&Tried>) -> bool {
+        let Some(reason) = self.suggested.get(store) else { return false };
+        self.add(ignoring(store), false, &format!("{reason} Seen: {seen}."), tried);
+        true
     }
 
-    /// Adds the open groups to the file.
-    pub fn accept(&self, options: &Options, groups: &mut [Group]) -> Res<()> {
-        let mut added = String::new();
-        for group in groups.iter_mut().filter(|group| group.is_open()) {
-            let example = group
-                .failure
-                .as_ref()
-                .map(|failure| format!("# For example if {failure}.\n"))
-                .unwrap_or_default();
-            added += &format!("\n{example}{}\n", group.effect.replace('−', "-"));
-            group.state = "accepted";
+    fn add_case(&mut self, tried: &Tried) {
+        let runner = self.runner;
+        let accepted = &runner.subject.accepted;
+        let has_values = !runner.options.no_values;
+
+        for mismatch in runner.mismatches(&tried.runs, &|column| runner.ignores(column)) {
+            let mut is_suggested = false;
+            if !accepted.allows(&mismatch) {
+                for difference in &mismatch.differences {
+                    is_suggested |=
+                        self.suggest(&difference.column.store, difference.clause(has_values), Some(tried));
+                }
+            }
+
+            let ignores =
+                |column: &Column| runner.ignores(column) || self.suggested.contains_key(&column.store);
+            let rest = if is_suggested { runner.mismatches(&tried.runs, &ignores) } else { vec![mismatch] };
+            let advice = if runner.has_open_job(&tried.runs[0]) { UNACKNOWLEDGED } else { "" };
+            for mismatch in rest.iter().filter(|_| tried.fate != Fate::Harmful) {
+                self.add(mismatch.line(has_values), accepted.allows(mismatch), advice, Some(tried));
+            }
         }
-        if added.is_empty() {
-            Ok(())
-        } else {
-            home::write(path(options), &format!("{}\n{added}", self.0.trim_end()))
+    }
+
+    fn add_unexplained(&mut self, column: &Column) {
+        let line = format!("{column} varies without a fault, so only a check can judge it");
+        let is_accepted = self.runner.subject.accepted.has(&line);
+        if is_accepted || !self.suggest(&column.store, &format!("{column} varies without a fault"), None) {
+            self.add(line, is_accepted, NEEDS_RULE, None);
         }
     }
 }
 
-/// The measures that the operation changes by another amount each time. No comparison shows a harm to them.
-fn unjudged<'a>(runner: &'a Runner<'_>) -> impl Iterator<Item = &'a Measure> {
-    let baseline = &runner.baseline;
-    baseline.usual.varying.iter().filter(|measure| {
-        // The numbers in a new row are judged with that row.
-        let is_of_new_rows = measure.aspect != Aspect::Rows && baseline.usual.grows(&measure.store);
-        let changes = |it: &Request| it.is_stored && (!is_of_new_rows || it.change == Change::Accumulates);
-        baseline
-            .requests
-            .iter()
-            .any(|it| baseline.is_steady(it) && changes(it) && writes_to(it, &measure.store, &runner.naming))
-    })
-}
-
-pub(crate) fn groups(runner: &Runner<'_>, accepted: &Accepted, cases: &[Tried]) -> Vec<Group> {
-    let group = |effect: String, first: Option<&Tried>| Group {
-        state: match runner.has_rules() {
-            _ if accepted.has(&effect) => "accepted",
-            true => "note",
-            false => "to-review",
-        },
-        effect,
-        failure: first.map(|tried| verdict::said(&runner.baseline, tried)),
-        repeat: first.map(|tried| finding::repeat(runner.ctx, runner.options, tried.case)),
-        cases: first.iter().map(|tried| tried.case.to_string()).collect(),
+/// True if the traces show that no case has lost or repeated a write to a table, whose number of new rows varies.
+fn is_written_once(runner: &Runner<'_>, store: &Store, cases: &[Tried]) -> bool {
+    let usual = &runner.baseline.usual;
+    let concerns = |write: &Request| writes_to(write, store, &runner.naming);
+    let is_once = |ran: &Ran| {
+        let mut writes = usual.counted(&ran.requests).filter(|(write, ..)| concerns(write));
+        writes.all(|(_, found, each)| (each * ran.successes()..=each * ran.orders.len()).contains(&found))
+            && !usual.unusual(&ran.requests).any(concerns)
     };
 
-    let mut groups: Vec<Group> = Vec::new();
-    for tried in cases {
-        let effect = match tried.fate {
-            Fate::Differs => tried.why.clone(),
-            Fate::Sound | Fate::Unconfirmed if !tried.runs[0].differences.is_empty() => {
-                told(&tried.runs[0].differences).join("; ")
-            }
-            _ => continue,
-        };
-        match groups.iter_mut().find(|group| group.effect == effect) {
-            Some(group) => group.cases.push(tried.case.to_string()),
-            None => groups.push(group(effect, Some(tried))),
+    let changes: Vec<Change> =
+        usual.writes.iter().filter(|(it, _)| concerns(it)).map(|(it, _)| it.change).collect();
+    changes == [Change::Adds] && cases.iter().flat_map(|tried| &tried.runs).all(is_once)
+}
+
+fn review<'a>(runner: &'a Runner<'a>, cases: &[Tried]) -> Review<'a> {
+    let mut review = Review { runner, suggested: suggestions(runner, cases), groups: Vec::new() };
+    for tried in cases.iter().filter(|it| !it.runs.is_empty() && it.fate != Fate::NotReached) {
+        review.add_case(tried);
+    }
+    review.groups.sort_by_key(|group| std::cmp::Reverse(group.cases.len()));
+
+    for column in runner.checker.unexplained().iter().filter(|it| !runner.has_rules() && !runner.ignores(it))
+    {
+        if !(column.name.is_empty() && is_written_once(runner, &column.store, cases)) {
+            review.add_unexplained(column);
         }
     }
+    review
+}
 
-    groups.sort_by_key(|group| std::cmp::Reverse(group.cases.len()));
-    let varying = unjudged(runner).filter(|_| !runner.has_rules());
-    groups.extend(varying.map(|measure| {
-        group(format!("{measure} varies without a fault, so only a check can judge it"), None)
-    }));
-    groups
+/// With `--accept`, this also adds the open groups to the file, and judges the cases as the next sweep will.
+pub(crate) fn groups(runner: &mut Runner<'_>, cases: &mut [Tried]) -> Res<Vec<Group>> {
+    let Review { mut groups, mut suggested, .. } = review(runner, cases);
+    if !runner.options.accept {
+        return Ok(groups);
+    }
+
+    suggested.retain(|store, _| groups.iter().any(|group| group.effect == ignoring(store)));
+    groups.retain(|group| suggested.keys().any(|store| group.effect == ignoring(store)));
+    runner.baseline.usual.copies.retain(|store, _| !suggested.contains_key(store));
+    runner.ignored.extend(suggested.into_keys());
+    cases.iter_mut().for_each(|tried| runner.judge_again(tried));
+    groups.extend(review(runner, cases).groups);
+
+    let mut lines = String::new();
+    for group in groups.iter_mut().filter(|group| group.is_open()) {
+        lines += &group.entry();
+        group.state = "accepted";
+    }
+    if !lines.is_empty() {
+        runner.subject.accepted.append(runner.options, &lines)?;
+    }
+    Ok(groups)
 }

@@ -3,16 +3,19 @@
 use crate::baseline::Baseline;
 use crate::bypass::Sockets;
 use crate::census::Census;
-use crate::data::{Copies, Gauge, Reading, Store};
-use crate::effect::{Difference, Effect};
+use crate::check::{Checker, Difference, Effect, Store};
+use crate::data::reset::Start;
+use crate::data::{Copies, Gauge, Reading};
 use crate::judge::{self, Comparison, Damage, Harm};
+use crate::peers::{Seen, Watch};
 use crate::proxy::Proxy;
 use crate::shell::{Exit, Shell};
 use crate::stage::{Fault, Stage};
 use crate::strays::Strays;
+use crate::trace::writes_to;
 use crate::workers::Worker;
 use crate::{Options, Subject};
-use plait_control::aim::{Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
+use plait_control::aim::{Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
 use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -30,6 +33,8 @@ use tokio::time::sleep;
 pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// `--settle` has stood still if it is silent for so much longer than usual.
 const STALL: Duration = Duration::from_secs(1);
+/// The application's sockets are watched during so many runs without a fault.
+const WATCHED_RUNS: usize = 12;
 
 /// One run of the command.
 #[derive(Clone)]
@@ -56,6 +61,12 @@ pub(crate) struct Ran {
     pub sockets: Option<Sockets>,
 
     pub effect: Effect,
+    /// The effect of this run and of the order after it.
+    pub with_next: Option<Effect>,
+    /// True if its order came so late that its effect is mixed with that of other runs.
+    pub is_mixed: bool,
+    /// How often workers had started, if its order has been missing for all of `--wait-limit`.
+    pub given_up_at: Option<u64>,
     pub differences: Vec<Difference>,
     pub harm: Option<Harm>,
     /// The harm that remains if a lost order comes after all: the application had not worked again.
@@ -85,6 +96,11 @@ impl Ran {
     pub fn silence(&self) -> Duration {
         let last = self.requests.iter().filter(|it| it.kind > Kind::Rollback).map(|it| it.at).max();
         self.settled.saturating_sub(last.unwrap_or_default())
+    }
+
+    /// True if work of an earlier case has changed data during this run.
+    pub fn is_disturbed(&self) -> bool {
+        self.requests.iter().any(|it| it.is_delayed && it.is_stored && it.client != Client::Command)
     }
 
     pub fn has_hung(&self) -> bool {
@@ -133,6 +149,18 @@ pub(crate) struct Runner<'a> {
     /// The kinds of harm that have outlasted `--wait-limit`. They have decided the verdict, so later ones get a short wait.
     pub proved: BTreeSet<Damage>,
     pub orders_made: u64,
+
+    pub checker: Checker,
+    /// The differences that two runs have shown, and that more references have not explained.
+    pub confirmed: BTreeSet<String>,
+    /// The stores that `--accept` has just left out.
+    pub ignored: BTreeSet<Store>,
+    /// It is there with `--reset`, after the warm-up.
+    pub start: Option<Start>,
+    pub connections: BTreeSet<Seen>,
+    watched_runs: usize,
+    /// True once a job has stayed in its queue for all of `--wait-limit`.
+    has_awaited_job: bool,
 }
 
 impl<'a> Runner<'a> {
@@ -141,8 +169,13 @@ impl<'a> Runner<'a> {
         let Login { user, password, .. } = Login::told(&ctx.place)?;
         let mark = format!("sweep{}n", &home::secret()?[..10]);
         let setup = Services::at(&ctx.place)?.sql.sweep_setup().to_owned();
-        let settings =
-            Settings { setup, mark: mark.clone(), late_by: options.late_by, login: [user, password] };
+        let settings = Settings {
+            setup,
+            mark: mark.clone(),
+            late_by: options.late_by,
+            login: [user, password],
+            keeps_values: !options.no_values,
+        };
 
         let shell = Shell {
             dir: ctx.place.dir(),
@@ -150,7 +183,8 @@ impl<'a> Runner<'a> {
             limit: options.command_limit,
             role: HELPER,
         };
-        let gauge = Gauge::new(ctx, &mark);
+        let reads_files = options.reset || subject.orders.is_none() && !options.has_checks();
+        let gauge = Gauge::new(ctx, &subject.accepted, &mark, reads_files);
         let stage = Stage {
             ctx,
             options,
@@ -179,6 +213,13 @@ impl<'a> Runner<'a> {
             strays,
             proved,
             orders_made: 0,
+            checker: Checker::default(),
+            confirmed: BTreeSet::new(),
+            ignored: BTreeSet::new(),
+            start: None,
+            connections: BTreeSet::new(),
+            watched_runs: 0,
+            has_awaited_job: false,
         })
     }
 
@@ -213,10 +254,10 @@ impl<'a> Runner<'a> {
 
     /// Reads the data, and returns the copies of all orders. `was_reset` is true just after `--before`.
     pub async fn count(&mut self, requests: &[Request], was_reset: bool) -> Res<BTreeMap<u64, Copies>> {
-        let reading = self.gauge.read(requests).await?;
+        self.gauge.read(requests, &self.naming).await?;
         let mut all: BTreeMap<u64, Copies> = BTreeMap::new();
         match &self.subject.orders {
-            None => all = reading.copies(&self.naming),
+            None => all = self.gauge.copies.clone(),
             Some(query) => {
                 let sql = &mut self.gauge.sql;
                 let rows = if was_reset {
@@ -250,8 +291,17 @@ impl<'a> Runner<'a> {
         (self.orders_made + 1 - count..=self.orders_made).collect()
     }
 
-    /// Runs `--before` for each order, if it is given.
+    /// Does what `--reset` and `--before` ask for.
     pub async fn prepare(&mut self, orders: &[u64]) -> Res<()> {
+        if let Some(start) = &self.start {
+            self.gauge.reset(start, &self.naming).await?;
+            if self.subject.orders.is_some() {
+                self.count(&[], true).await?;
+            } else {
+                self.census.note(&self.gauge.copies, true);
+            }
+        }
+
         let Some(line) = &self.options.before else { return Ok(()) };
         for order in orders {
             if let Some(failure) = self.stage.shell.run(line, &self.stage.name(*order)).await?.failure() {
@@ -262,20 +312,31 @@ impl<'a> Runner<'a> {
         self.count(&[], true).await.map(drop)
     }
 
+    pub fn comparison<'r>(&'r self, ran: &'r Ran) -> Comparison<'r> {
+        Comparison { usual: &self.baseline.usual, checker: &self.checker, naming: &self.naming, ran }
+    }
+
+    /// True if an order is still in a queue that it usually only passes through.
+    pub fn has_open_job(&self, ran: &Ran) -> bool {
+        let usual = &self.baseline.usual;
+        let is_queue = |store: &Store| {
+            !usual.named.contains(store)
+                && usual.writes.iter().any(|(write, _)| writes_to(write, store, &self.naming))
+        };
+        self.baseline.has_queue && ran.orders.iter().flat_map(|order| order.copies.keys()).any(is_queue)
+    }
+
     /// Reads what the run has sent and left so far, and compares that with the usual.
     pub async fn observe(&mut self, ran: &mut Ran, before: &Reading) -> Res<()> {
         let mut copies = self.count(&ran.requests, false).await?;
         ran.orders
             .iter_mut()
             .for_each(|order| order.copies = copies.remove(&order.number).unwrap_or_default());
-        ran.effect = self.gauge.now.effect_since(before, &self.naming);
+        ran.effect = self.effect(&[ran], before, &self.gauge.now);
         ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
 
-        let (usual, naming) = (&self.baseline.usual, &self.naming);
-        ran.differences = Comparison { usual, naming, ran }.differences();
-        let comparison = Comparison { usual, naming, ran };
-        let harm =
-            if usual.copies.is_empty() { comparison.harm_in_trace() } else { comparison.harm_to_copies() };
+        ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
+        let harm = self.comparison(ran).harm();
 
         ran.lacks_work = harm.as_ref().is_some_and(|harm| harm.damage == Damage::Lost);
         ran.harm = harm.filter(|_| ran.is_quiet && (self.counts_orders() || !self.has_rules()));
@@ -325,8 +386,13 @@ impl<'a> Runner<'a> {
 
     /// Runs the command for these orders. Also returns the data as it was before.
     pub async fn perform(&mut self, orders: &[u64], fault: Option<Fault>) -> Res<(Ran, Reading)> {
-        self.gauge.next_run();
-        Ok((self.stage.perform(orders, fault, &self.baseline).await?, self.gauge.now.clone()))
+        let is_watched = fault.is_none() && self.watched_runs < WATCHED_RUNS && self.options.rubric.is_none();
+        self.watched_runs += usize::from(is_watched);
+
+        let watch = is_watched.then(Watch::begin);
+        let ran = self.stage.perform(orders, fault, &self.baseline).await?;
+        self.connections.extend(watch.into_iter().flat_map(Watch::end));
+        Ok((ran, self.gauge.now.clone()))
     }
 
     /// The time for which a harm of a case is given the chance to pass. No other case runs meanwhile, so that
@@ -335,6 +401,7 @@ impl<'a> Runner<'a> {
         match ran.harm.as_ref().map(|harm| harm.damage) {
             _ if !self.baseline.works_later => Duration::ZERO,
             Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
+            None if self.has_open_job(ran) && !self.has_awaited_job => self.options.wait_limit,
             None if self.baseline.has_queue
                 && (ran.lacks_work || !ran.differences.is_empty() && !self.has_rules()) =>
             {
@@ -365,8 +432,8 @@ impl<'a> Runner<'a> {
         Ok((!ran.lacks_work).then(|| Damage::Stuck.told(clause)))
     }
 
-    /// Runs a case. `Err` has a check that fails before the command has run.
-    pub async fn run(&mut self, fault: Fault) -> Res<Result<Ran, Harm>> {
+    /// Runs a case, and also returns the data as it was before. `Err` has a check that fails before the command has run.
+    pub async fn run(&mut self, fault: Fault) -> Res<Result<(Ran, Reading), Harm>> {
         let orders = self.new_orders(1 + u64::from(fault.case.failure.is_race()));
         self.prepare(&orders).await?;
         if let Some(broken) = self.broken(orders[0]).await? {
@@ -380,7 +447,7 @@ impl<'a> Runner<'a> {
             // The failure must not meet a later request.
             self.stage.proxy.take().await?;
             self.observe(&mut ran, &before).await?;
-            return self.close(&ran).await.map(|_| Ok(ran));
+            return self.close(&ran).await.map(|_| Ok((ran, before)));
         }
 
         self.judge(&mut ran, &before).await?;
@@ -398,7 +465,9 @@ impl<'a> Runner<'a> {
         }
 
         let has_lasted = ran.waited() >= self.options.wait_limit;
+        self.has_awaited_job |= has_lasted && self.has_open_job(&ran);
+        ran.given_up_at = (has_lasted && ran.lacks_work).then(|| self.stage.starts());
         self.proved.extend(ran.harm.iter().map(|harm| harm.damage).filter(|_| has_lasted));
-        self.close(&ran).await.map(|_| Ok(ran))
+        self.close(&ran).await.map(|_| Ok((ran, before)))
     }
 }

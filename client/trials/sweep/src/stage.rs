@@ -17,6 +17,7 @@ use plait_trial::{ALL, Ledger};
 use std::cell::Cell;
 use std::path::PathBuf;
 use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -73,6 +74,11 @@ struct Scene<'a> {
 impl Stage<'_> {
     pub fn name(&self, order: u64) -> String {
         format!("{}{order}x", self.mark)
+    }
+
+    /// How often workers have started so far.
+    pub fn starts(&self) -> u64 {
+        self.workers.iter().map(|worker| worker.starts.load(Ordering::Relaxed)).sum()
     }
 
     /// Returns false if requests keep coming.
@@ -207,7 +213,10 @@ impl Stage<'_> {
             }
 
             let is_whole = fault.is_none()
-                && baseline.usual.counted(&ran.requests).all(|(_, found, usual)| found >= usual);
+                && baseline
+                    .usual
+                    .counted(&ran.requests)
+                    .all(|(_, found, usual)| found >= usual * ran.successes());
             let is_hopeless =
                 !baseline.works_later || ran.successes() == 0 || began.elapsed() > baseline.short_wait;
             if is_whole || is_hopeless || !ran.is_quiet {

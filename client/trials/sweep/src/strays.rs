@@ -1,6 +1,6 @@
 //! Notes the writes that have come where no case has expected them: unknown ones, and usual ones outside their run.
 
-use crate::effect::Usual;
+use crate::trace::Usual;
 use plait_control::aim::Request;
 use std::collections::{BTreeMap, BTreeSet};
 

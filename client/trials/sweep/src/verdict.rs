@@ -2,18 +2,17 @@
 
 use crate::baseline::Baseline;
 use crate::cases::{Fate, Tried};
-use crate::effect::{Aspect, signed};
 use crate::finding::{self, Finding};
 use crate::review::Group;
 use crate::runs::Runner;
+use crate::unseen::Unseen;
 use plait_control::aim::Failure;
 use plait_control::fail::Res;
-use plait_control::text::{count, counted, span};
+use plait_control::text::{count, counted};
 use plait_trial::preset::SCHEMA;
 use plait_trial::{Ended, Trial, Verdict};
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 /// The numbers of cases. `tried` includes `harmful`, `unconfirmed` and `differing`.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -38,6 +37,8 @@ pub struct Swept {
     /// The effect of a run without a fault, and the other effects that are no findings.
     pub usual: Vec<String>,
     pub differences: Vec<Group>,
+    /// The columns whose values differ without a fault, and the data of the idle application.
+    pub varying: Vec<String>,
     /// The failures that this sweep does not make.
     pub outside: String,
 }
@@ -77,33 +78,15 @@ fn doubts_of_cases(trial: &Trial, baseline: &Baseline, cases: &[Tried], groups: 
     doubts
 }
 
-/// What the sweep has not tried. `window` is the time for which it has awaited requests after a run.
-fn outside(runner: &Runner<'_>, window: Duration) -> String {
-    let (options, baseline) = (runner.options, &runner.baseline);
-    let parts = [
-        (!runner.judges_races(), "races, which need a check".to_owned()),
-        (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
-        (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
-        (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
-        (
-            baseline.warming_writes > 0,
-            format!("{} of the first run only", counted(baseline.warming_writes as u64, "write")),
-        ),
-        (true, format!("time-outs over {}", span(options.late_by))),
-        (true, format!("work after a pause of {}", span(window))),
-        (true, "files, and two failures at once".to_owned()),
-    ];
-    parts.into_iter().filter(|(applies, _)| *applies).map(|(_, part)| part).collect::<Vec<_>>().join("; ")
-}
-
 /// Writes the verdict and the report.
 pub(crate) async fn finish(
     trial: &Trial,
-    runner: &Runner<'_>,
+    runner: &mut Runner<'_>,
     cases: &[Tried],
     differences: Vec<Group>,
     mut doubts: Vec<String>,
 ) -> Res<Swept> {
+    let unseen = Unseen::of(runner).await?;
     let (options, baseline) = (runner.options, &runner.baseline);
     let of = |fates: &[Fate]| cases.iter().filter(|tried| fates.contains(&tried.fate)).count() as u64;
     let counts = Counts {
@@ -120,13 +103,12 @@ pub(crate) async fn finish(
     let unconfirmed: Vec<String> = unconfirmed.map(|tried| said(baseline, tried)).collect();
     let stored_late = cases.iter().filter(|tried| tried.is_late && tried.fate == Fate::Sound);
     let stored_late: Vec<String> = stored_late.map(|tried| said(baseline, tried)).collect();
-    let shown = baseline
-        .usual
-        .effect
-        .iter()
-        .filter(|(it, _)| it.aspect == Aspect::Rows || !baseline.usual.grows(&it.store));
-    let usual: Vec<String> =
-        shown.map(|(measure, amount)| format!("{measure} {}", signed(*amount))).collect();
+    let usual = runner.checker.usual();
+    let background = &runner.gauge.background;
+    let varying: Vec<String> = (runner.checker.varying().iter().map(ToString::to_string))
+        .chain(background.stores.iter().map(|store| store.rows().to_string()))
+        .chain(background.rows.iter().map(|(store, _)| format!("a row of {}", store.rows())))
+        .collect();
 
     let kept = match (runner.subject.orders.is_some(), options.has_checks()) {
         (true, true) => "no order was lost or doubled, and each check held",
@@ -134,12 +116,13 @@ pub(crate) async fn finish(
         (false, true) => "each check held",
         (false, false) => "no write was lost or doubled",
     };
-    let outside = outside(runner, runner.window().await?);
+    let outside = unseen.outside.join("; ");
+    doubts.extend(unseen.doubts);
     doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(cases)));
     doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {
-        kept: format!("in {} {kept}", counted(counts.tried, "case")),
+        kept: format!("in {} {kept}{}", counted(counts.tried, "case"), unseen.caveats),
         violations: findings.iter().map(violation).collect(),
         doubts,
     };
@@ -153,7 +136,7 @@ pub(crate) async fn finish(
     });
     let own = json!({
         "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "outside": outside, "failures": Failure::SWEPT,
-        "usual": usual, "differences": differences, "stored_late": stored_late, "measuring_s": runner.gauge.spent.as_secs_f64(),
+        "usual": usual, "varying": varying, "differences": differences, "stored_late": stored_late, "measuring_s": runner.gauge.spent.as_secs_f64(),
         "recorded": recorded.collect::<Value>(), "cases": each.collect::<Value>(),
     });
     Ok(Swept {
@@ -163,6 +146,7 @@ pub(crate) async fn finish(
         unconfirmed,
         stored_late,
         usual,
+        varying,
         differences,
         outside,
     })

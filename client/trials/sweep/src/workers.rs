@@ -8,6 +8,8 @@ use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::sockets;
 use plait_control::text;
 use std::cell::{Cell, RefCell};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -28,10 +30,12 @@ pub(crate) struct Worker {
     ended: watch::Sender<Option<Exit>>,
     /// The number of its connections before that start.
     connects: Cell<u64>,
+    pub starts: Arc<AtomicU64>,
 }
 
-async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>) {
+async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>, starts: Arc<AtomicU64>) {
     loop {
+        starts.fetch_add(1, Ordering::Relaxed);
         let exit = shell.run(&line, "").await.unwrap_or_else(|fail| Exit::Failed(fail.what));
         ended.send_replace(Some(exit.clone()));
         if exit == Exit::Done {
@@ -46,7 +50,14 @@ async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>) {
 impl Worker {
     pub fn new(shell: &Shell, number: u8, line: &str) -> Worker {
         let (keeper, ended, connects) = Default::default();
-        Worker { line: line.to_owned(), shell: shell.in_role(number), keeper, ended, connects }
+        Worker {
+            line: line.to_owned(),
+            shell: shell.in_role(number),
+            keeper,
+            ended,
+            connects,
+            starts: Arc::default(),
+        }
     }
 
     pub fn name(&self) -> String {
@@ -83,7 +94,12 @@ impl Worker {
         self.ended.send_replace(None);
 
         let shell = Shell { limit: Duration::MAX, ..self.shell.clone() };
-        self.keeper.borrow_mut().spawn(keep(shell, self.line.clone(), self.ended.clone()));
+        self.keeper.borrow_mut().spawn(keep(
+            shell,
+            self.line.clone(),
+            self.ended.clone(),
+            self.starts.clone(),
+        ));
         Ok(())
     }
 

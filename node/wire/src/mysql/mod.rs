@@ -47,7 +47,7 @@ pub mod literal;
 mod login;
 mod packet;
 mod prepared;
-mod read;
+pub mod read;
 mod reply;
 pub mod split;
 

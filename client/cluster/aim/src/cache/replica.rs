@@ -23,6 +23,13 @@ fn error(text: &str) -> Vec<u8> {
     format!("-{text}\r\n").into_bytes()
 }
 
+/// The answer to INFO, with the role of a replica.
+fn as_replica(info: Vec<u8>) -> Vec<u8> {
+    let Some((kind @ (b'$' | b'='), text)) = parts(&info).next() else { return info };
+    let text = String::from_utf8_lossy(text).replace("role:master", "role:slave\r\nmaster_link_status:down");
+    format!("{}{}\r\n{text}\r\n", char::from(kind), text.len()).into_bytes()
+}
+
 /// The script with a `redis` of its own, whose writes fail. Its lines keep their numbers.
 fn without_writes(script: &[u8]) -> Vec<u8> {
     let guard = format!(
@@ -82,6 +89,7 @@ impl Tap<'_> {
                 error(READ_ONLY)
             }
             (_, None) if name == "ROLE" => ROLE.into(),
+            (_, None) if name == "INFO" => as_replica(self.ask(words).await?),
             (_, None) if name == "WAIT" => error(NO_WAIT),
             _ => self.ask(words).await?,
         };

@@ -104,7 +104,7 @@ pub(crate) fn of_command(words: &[&[u8]]) -> Request {
 }
 
 /// A UUID becomes one value, because a part of it may happen to have no digit.
-pub(crate) fn cache_key(key: &str) -> String {
+pub fn cache_key(key: &str) -> String {
     let is_hex = |c: char| c.is_ascii_hexdigit() || c == '-';
     let piece = |piece: &str| {
         let run = piece.trim_end_matches(|c| !is_hex(c));

@@ -23,7 +23,7 @@ fn quoted_bytes(sql: &str) -> usize {
 }
 
 /// The length of the token at the front of `sql`, and its text in a shape. That of a comment is a space.
-fn token(sql: &str) -> (usize, String) {
+pub(super) fn token(sql: &str) -> (usize, String) {
     let is_word = |c: char| c.is_alphanumeric() || matches!(c, '_' | '$' | '@');
     let through = |end: &str| sql.find(end).map_or(sql.len(), |at| at + end.len());
     let first = sql.chars().next().expect("the caller has text left");
@@ -45,7 +45,7 @@ fn token(sql: &str) -> (usize, String) {
     }
 }
 
-fn sql_shape(mut sql: &str) -> String {
+pub(super) fn sql_shape(mut sql: &str) -> String {
     let mut shape = String::new();
     while !sql.is_empty() {
         let (bytes, mut text) = token(sql);

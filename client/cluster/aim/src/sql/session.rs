@@ -3,6 +3,7 @@
 use super::prepared::Prepared;
 use crate::connection::Answered;
 use crate::request::{Change, Kind, Outcome, Request};
+use crate::shape::enables_autocommit;
 use plait_wire::mysql::flag::status;
 use plait_wire::mysql::follow::Following;
 
@@ -35,7 +36,7 @@ impl Session {
         self.status & flag != 0
     }
 
-    pub fn describe(&self, request: &mut Request) {
+    pub fn describe(&self, request: &mut Request, text: &str) {
         let is_in_transaction = self.has(status::IN_TRANS) || !self.has(status::AUTOCOMMIT);
         let writes_rows = request.kind == Kind::Write && request.change != Change::Schema;
         let has_rows =
@@ -44,6 +45,10 @@ impl Session {
         request.may_conflict = is_in_transaction && has_rows;
         request.may_commit =
             (self.has_written || writes_rows) && (request.ends_transaction || !is_in_transaction);
+        request.may_commit |= self.has_written
+            && !self.has(status::AUTOCOMMIT)
+            && request.verb == "SET"
+            && enables_autocommit(text);
         request.holds_lock = self.has_locked_rows || self.locks > 0;
         request.commits_in_steps &= !is_in_transaction;
     }
@@ -69,6 +74,6 @@ impl Session {
         self.has_locked_rows =
             is_open && (self.has_locked_rows || is_done && request.kind == Kind::LockingRead);
         let outcome = answer.error.map_or(Outcome::Done, |code| Outcome::Error(code.to_string()));
-        Answered { outcome, commits, yields: answer.rows, is_open, bytes: &[] }
+        Answered { outcome, commits, yields: answer.rows, is_open, ..Answered::default() }
     }
 }

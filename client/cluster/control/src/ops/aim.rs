@@ -23,11 +23,17 @@ fn command(aim: &Aim) -> String {
 }
 
 pub async fn make(ctx: &Context, aim: Aim) -> Res<Done> {
-    let is_galeras =
-        matches!(aim.failure, Failure::Conflict | Failure::AmbiguousCommit | Failure::AmbiguousRollback);
+    let is_galeras = matches!(
+        aim.failure,
+        Failure::Conflict
+            | Failure::AmbiguousCommit
+            | Failure::AmbiguousRollback
+            | Failure::LockTimeout
+            | Failure::ReadOnly
+    );
     if is_galeras && aim.service == Service::Cache {
         return Err(Fail::usage(
-            "a command of the cache can't get a conflict or error 1180",
+            "a command of the cache can't get a conflict, or error 1180, 1205 or 1290",
             "only Galera's transactions can",
         )
         .next("leave --cache out, or take another failure"));

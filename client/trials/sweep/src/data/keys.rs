@@ -1,23 +1,16 @@
-//! The sweep's own connection to the cache. It measures keys, and takes writes back for a failover.
+//! The sweep's own connection to the cache. It takes writes back for a failover or a reset.
 
-use super::{State, amount, is_time};
-use crate::effect::{Amount, Aspect, ONE};
-use plait_control::aim::orders_in;
 use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::service::open_cache;
 use plait_control::text;
 use plait_library::resp::{Answer, AsyncConnection, encode};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// A key that expires sooner than this is no part of an effect.
-const LASTING_MS: i64 = 60_000;
-/// Of a larger key, only the size is read.
-const ELEMENTS_MAX: i64 = 20_000;
 /// A failover is made from a copy of the whole cache, which may have so many keys in each database.
 const COPIED_KEYS_MAX: u64 = 20_000;
 const COPY: &str = "local all = {} \
@@ -33,11 +26,11 @@ pub(crate) struct Cache<'a> {
     connection: Option<(AsyncConnection, u32)>,
 }
 
-fn items(answer: Answer) -> Vec<Answer> {
+pub(super) fn items(answer: Answer) -> Vec<Answer> {
     if let Answer::List(items) = answer { items } else { vec![answer] }
 }
 
-fn bytes(answer: Answer) -> Vec<u8> {
+pub(super) fn bytes(answer: Answer) -> Vec<u8> {
     match answer {
         Answer::Bytes(bytes) => bytes,
         Answer::Text(text) => text.into_bytes(),
@@ -79,7 +72,7 @@ impl<'a> Cache<'a> {
     }
 
     /// Each command of a sweep may be sent twice.
-    async fn ask(&mut self, database: u32, words: &[impl AsRef<[u8]>]) -> Res<Answer> {
+    pub(super) async fn ask(&mut self, database: u32, words: &[impl AsRef<[u8]>]) -> Res<Answer> {
         if let Ok(answer) = self.attempt(database, &encode(words)).await {
             return Ok(answer);
         }
@@ -94,59 +87,34 @@ impl<'a> Cache<'a> {
         Ok(self.ask(0, &Vec::from_iter(command.split_whitespace())).await?.number().unwrap_or(0))
     }
 
-    pub(super) async fn state(&mut self, database: u32, key: &str, mark: &str) -> Res<State> {
-        let (mut state, kind) = (State::default(), string(self.ask(database, &["TYPE", key]).await?));
-        // Each type has a command for its size, one for its elements, and so many answers for each element.
-        let (size, all, width): (_, &[&str], _) = match &*kind {
-            "string" => ("EXISTS", &["GET", key], 1),
-            "list" => ("LLEN", &["LRANGE", key, "0", "-1"], 1),
-            "set" => ("SCARD", &["SMEMBERS", key], 1),
-            "stream" => ("XLEN", &["XRANGE", key, "-", "+"], 1),
-            "zset" => ("ZCARD", &["ZRANGE", key, "0", "-1", "WITHSCORES"], 2),
-            "hash" => ("HLEN", &["HGETALL", key], 2),
-            _ => return Ok(state),
+    /// Each database that has keys, with their number.
+    pub(super) async fn databases(&mut self) -> Res<Vec<(u32, u64)>> {
+        let database = |line: &str| {
+            let mut numbers = line.split(|c: char| !c.is_ascii_digit()).flat_map(str::parse::<u32>);
+            Some((numbers.next()?, numbers.next()?.into()))
         };
-        let lives_ms = self.ask(database, &["PTTL", key]).await?.number().unwrap_or(-1);
-        state.expires = lives_ms >= 0;
-        if (0..LASTING_MS).contains(&lives_ms) {
-            return Ok(state);
-        }
+        Ok(string(self.ask(0, &["INFO", "keyspace"]).await?).lines().filter_map(database).collect())
+    }
 
-        let size = self.ask(database, &[size, key]).await?.number().unwrap_or(0);
-        let texts = if size <= ELEMENTS_MAX { items(self.ask(database, all).await?) } else { Vec::new() };
-        let texts: Vec<String> = texts.into_iter().map(string).collect();
-        // A value that expires is a cached copy or a session. Only its numbers count.
-        let is_kept = lives_ms < 0 || !["string", "hash"].contains(&&*kind);
-        let is_counter = kind == "string" && texts.iter().any(|text| amount(text).is_some());
-        if is_kept && !is_counter {
-            state.amounts.insert(Aspect::Rows, Amount::from(size) * ONE);
-        }
-
-        for element in texts.chunks(width) {
-            let quantity =
-                amount(&element[element.len() - 1]).filter(|it| (width == 2 || is_counter) && !is_time(*it));
-            if let Some(quantity) = quantity {
-                *state.amounts.entry(Aspect::Sum(String::new())).or_default() += quantity;
-                state.cells.extend((width == 2).then(|| ((String::new(), element[0].clone()), quantity)));
-            }
-
-            let texts = element.iter().map(String::as_str).chain([key]).filter(|_| is_kept);
-            let named: BTreeSet<u64> = texts.flat_map(|text| orders_in(text.as_bytes(), mark)).collect();
-            for order in named {
-                // The fields of one hash are no copies of each other.
-                let copies = state.orders.entry(order).or_default();
-                *copies = if kind == "hash" && key.contains(mark) { 1 } else { *copies + 1 };
-            }
-        }
-        Ok(state)
+    /// Gives a key an expiry time and a dumped value, or removes it.
+    pub(super) async fn put(
+        &mut self,
+        (database, key): &(u32, Vec<u8>),
+        value: Option<(i64, &[u8])>,
+    ) -> Res<()> {
+        let Some((expires, dump)) = value else {
+            return self.ask(*database, &[&b"DEL"[..], key]).await.map(drop);
+        };
+        let expires = expires.to_string();
+        self.ask(*database, &[&b"RESTORE"[..], key, expires.as_bytes(), dump, b"REPLACE", b"ABSTTL"])
+            .await
+            .map(drop)
     }
 
     pub async fn copy(&mut self) -> Res<Copy> {
         let mut copy = Copy::new();
-        for line in string(self.ask(0, &["INFO", "keyspace"]).await?).lines() {
-            let numbers = line.split(|c: char| !c.is_ascii_digit()).filter_map(|it| it.parse().ok());
-            let [database, keys, ..] = numbers.collect::<Vec<u32>>()[..] else { continue };
-            if u64::from(keys) > COPIED_KEYS_MAX {
+        for (database, keys) in self.databases().await? {
+            if keys > COPIED_KEYS_MAX {
                 let why = format!(
                     "it copies the cache, and takes {} keys in each database",
                     text::count(COPIED_KEYS_MAX)
@@ -166,16 +134,11 @@ impl<'a> Cache<'a> {
     /// Takes back all writes since the copy was made.
     pub async fn restore(&mut self, copy: &Copy) -> Res<()> {
         let now = self.copy().await?;
-        for (database, key) in now.keys().filter(|key| !copy.contains_key(key)) {
-            self.ask(*database, &[&b"DEL"[..], key]).await?;
+        for key in now.keys().filter(|key| !copy.contains_key(key)) {
+            self.put(key, None).await?;
         }
-        for ((database, key), (expires, value)) in copy.iter().filter(|(key, old)| now.get(key) != Some(old))
-        {
-            self.ask(
-                *database,
-                &[&b"RESTORE"[..], key, expires.to_string().as_bytes(), value, b"REPLACE", b"ABSTTL"],
-            )
-            .await?;
+        for (key, (expires, value)) in copy.iter().filter(|(key, old)| now.get(key) != Some(old)) {
+            self.put(key, Some((*expires, value))).await?;
         }
         Ok(())
     }

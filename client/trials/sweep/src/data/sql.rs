@@ -17,6 +17,7 @@ const MISSING: [u32; 3] = [1049, 1054, 1146];
 const ATTEMPTS: usize = 3;
 
 pub(crate) type Rows = Vec<Vec<String>>;
+type Values = Vec<Vec<Value>>;
 
 pub(crate) struct Sql<'a> {
     ctx: &'a Context,
@@ -30,6 +31,14 @@ fn text(value: &Value) -> String {
         Value::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
         other => other.to_string(),
     }
+}
+
+fn texts(rows: Values) -> Rows {
+    rows.iter().map(|row| row.iter().map(text).collect()).collect()
+}
+
+pub(super) fn quoted(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
 }
 
 impl<'a> Sql<'a> {
@@ -46,7 +55,7 @@ impl<'a> Sql<'a> {
         self.rows(&format!("SET @plait_order = '{order}'")).await.map(drop)
     }
 
-    async fn attempt(&mut self, query: &str) -> Res<Result<Rows, Error>> {
+    async fn attempt(&mut self, query: &str) -> Res<Result<Values, Error>> {
         let session = match &mut self.session {
             Some(session) => session,
             none => {
@@ -62,13 +71,11 @@ impl<'a> Sql<'a> {
         };
 
         let done = session.sql(query).await;
-        Ok(done.map(|done| {
-            done.results.iter().flat_map(|it| &it.rows).map(|row| row.iter().map(text).collect()).collect()
-        }))
+        Ok(done.map(|done| done.results.into_iter().flat_map(|it| it.rows).collect()))
     }
 
     /// Asks again in a new session, unless the server has refused the query for good.
-    async fn ask(&mut self, query: &str) -> Res<Result<Rows, Error>> {
+    async fn ask(&mut self, query: &str) -> Res<Result<Values, Error>> {
         for _ in 1..ATTEMPTS {
             match self.attempt(query).await? {
                 answer @ (Ok(_) | Err(Error::Refused { retry: false, .. })) => return Ok(answer),
@@ -89,11 +96,26 @@ impl<'a> Sql<'a> {
     }
 
     pub async fn rows(&mut self, query: &str) -> Res<Rows> {
-        self.ask(query).await?.map_err(|error| self.failure(query, &error))
+        self.ask(query).await?.map(texts).map_err(|error| self.failure(query, &error))
+    }
+
+    /// Runs statements in one session, and repeats none. A failure ends the session, and with it any transaction.
+    pub(super) async fn script(&mut self, statements: &[String]) -> Res<()> {
+        for statement in statements {
+            if let Err(error) = self.attempt(statement).await? {
+                self.session = None;
+                return Err(self.failure(statement, &error));
+            }
+        }
+        Ok(())
     }
 
     /// `None` if a table or a column of the query does not exist now.
     pub async fn rows_if_defined(&mut self, query: &str) -> Res<Option<Rows>> {
+        Ok(self.values_if_defined(query).await?.map(texts))
+    }
+
+    pub(super) async fn values_if_defined(&mut self, query: &str) -> Res<Option<Values>> {
         match self.ask(query).await? {
             Err(Error::Refused { code, .. }) if MISSING.contains(&code) => Ok(None),
             answer => answer.map(Some).map_err(|error| self.failure(query, &error)),
@@ -118,6 +140,12 @@ impl<'a> Sql<'a> {
             names.insert(views.swap_remove(at).swap_remove(0));
         }
         Ok(names)
+    }
+
+    /// The name and the body of each procedure.
+    pub async fn procedures(&mut self) -> Res<Rows> {
+        let routines = "SELECT routine_name, routine_definition FROM information_schema.routines WHERE routine_type = 'PROCEDURE'";
+        self.rows(&format!("{routines} AND routine_schema NOT IN {SYSTEM_DATABASES}")).await
     }
 
     /// True if a statement may change a table that it does not name.

@@ -1,0 +1,34 @@
+//! Shows users' values in short, and without those that may be logins.
+
+use crate::shape::plain;
+
+pub(crate) const HIDDEN: &str = "(hidden)";
+const VALUE_CHARS_MAX: usize = 40;
+/// A value is hidden if it or its name has one of these.
+const SECRETS: [&str; 9] =
+    ["passw", "_pass", "pwd", "secret", "token", "auth", "credential", "api_key", "session"];
+
+/// `name` is that of the value's column or key. `None` is NULL.
+pub fn shown_value(name: &str, value: Option<&str>) -> String {
+    let Some(value) = value else { return "NULL".to_owned() };
+    let short = plain(value, VALUE_CHARS_MAX);
+    let words = format!("{name} {short}").to_lowercase();
+
+    let is_url_with_login = value.split_once("://").is_some_and(|(_, rest)| rest.contains('@'));
+    if is_url_with_login || SECRETS.iter().any(|it| words.contains(it)) {
+        HIDDEN.to_owned()
+    } else if short.replace('−', "-").parse::<f64>().is_ok_and(f64::is_finite) {
+        short
+    } else {
+        format!("'{short}'")
+    }
+}
+
+#[test]
+fn a_value_is_one_short_line_and_no_login() {
+    assert_eq!(shown_value("status", Some("a\n\x1bb")), "'a b'");
+    assert_eq!(shown_value("note", Some(&"é".repeat(999))).chars().count(), VALUE_CHARS_MAX + 3);
+    for (name, value) in [("user_pass", "a"), ("doc", r#"{"Password": "a"}"#), ("url", "redis://:a@host")] {
+        assert_eq!(shown_value(name, Some(value)), "(hidden)");
+    }
+}

@@ -1,0 +1,147 @@
+//! Gives the checker its runs: turns readings into effects, and takes more references when a fact may have held by chance.
+
+use crate::cases::Tried;
+use crate::check::{Area, Column, Effect, Ignores, Mismatch, Row, RowChange, Setting, Store};
+use crate::data::Reading;
+use crate::judge::Damage;
+use crate::runs::{Placed, Ran, Runner};
+use crate::shell::Exit;
+use crate::strays::has_effect;
+use crate::trace::code;
+use plait_control::aim::{Change, Client, Request, Service};
+use plait_control::fail::Res;
+use std::time::{Duration, Instant};
+
+/// A new difference must outlast so many more references, however long they take.
+const MORE_MIN: usize = 3;
+
+/// The further effort for a difference: references are taken until there are so many, or for so long.
+#[derive(Clone, Copy)]
+pub(crate) struct Effort(usize, Duration);
+
+pub(crate) const FOR_NEW: Effort = Effort(12, Duration::from_secs(3));
+/// One that has not come again is more likely to be chance.
+pub(crate) const FOR_UNSTEADY: Effort = Effort(60, Duration::from_secs(20));
+
+impl Runner<'_> {
+    pub fn ignores(&self, column: &Column) -> bool {
+        self.ignored.contains(&column.store) || self.subject.accepted.ignores(column)
+    }
+
+    /// A message or a job leaves no data once it is consumed, so its request counts as a row.
+    fn message(&self, request: &Request) -> Option<RowChange> {
+        let is_job = self.baseline.has_queue
+            && request.service == Service::Cache
+            && request.change == Change::Adds
+            && !matches!(request.client, Client::Worker(_));
+        (has_effect(request) && (is_job || request.publishes())).then(|| RowChange {
+            store: Store { area: Area::Messages, name: code(&request.shape) },
+            key: String::new(),
+            old: None,
+            new: Some(Row::new()),
+        })
+    }
+
+    /// The effect of some runs that lie between two readings.
+    pub fn effect(&self, runs: &[&Ran], before: &Reading, after: &Reading) -> Effect {
+        let mut changes = after.changes_since(before, &self.naming);
+        changes.retain(|it| !self.gauge.background.has(&it.store, &it.key));
+        changes.extend(runs.iter().flat_map(|ran| &ran.requests).filter_map(|request| self.message(request)));
+
+        let orders: Vec<u64> = runs.iter().flat_map(|ran| &ran.orders).map(|order| order.number).collect();
+        let acknowledged = runs.iter().map(|ran| ran.successes()).sum();
+        let clock = (before.at_ms / 1000, after.at_ms / 1000);
+        Effect::of(&changes, &Setting { mark: &self.stage.mark, orders: &orders, acknowledged, clock })
+    }
+
+    pub fn mismatch(&self, effect: &Effect) -> Option<Mismatch> {
+        self.checker.check(effect, &|column| self.ignores(column))
+    }
+
+    /// The differences of a case's runs. If they have none, each may still have spoilt the order after it.
+    pub fn mismatches(&self, runs: &[Ran], ignores: Ignores<'_>) -> Vec<Mismatch> {
+        let runs = || runs.iter().filter(|ran| !ran.is_mixed);
+        let own: Vec<Mismatch> = runs().filter_map(|ran| self.checker.check(&ran.effect, ignores)).collect();
+        if !own.is_empty() {
+            return own;
+        }
+
+        let later = |ran: &Ran| {
+            let mismatch = self.checker.check(ran.with_next.as_ref()?, ignores)?;
+            Some(Mismatch { lead: "together with the next order: ", ..mismatch })
+        };
+        runs().map(later).collect::<Option<_>>().unwrap_or_default()
+    }
+
+    /// Their first line, with its values.
+    pub fn line(&self, runs: &[Ran]) -> Option<String> {
+        Some(self.mismatches(runs, &|column| self.ignores(column)).first()?.line(true))
+    }
+
+    /// Runs so many orders in a row without a fault. Returns false if that run is unfit to be a reference.
+    pub async fn take_reference(&mut self, count: usize) -> Res<bool> {
+        let orders = self.new_orders(count as u64);
+        self.prepare(&orders).await?;
+        let ran = self.experiment(&orders).await?;
+        let is_unfinished = ran.lacks_work && self.baseline.works_later && self.checker.references(count) > 0;
+        if ran.orders[0].exit != Exit::Done || ran.is_disturbed() || is_unfinished {
+            return Ok(false);
+        }
+
+        let usual = &mut self.baseline.usual;
+        let done: Vec<&Placed> = ran.orders.iter().filter(|order| order.exit == Exit::Done).collect();
+        let is_kept =
+            |store: &Store, count: &usize| done.iter().all(|order| order.copies.get(store) == Some(count));
+        if count == 1 {
+            usual.copies.retain(|store, count| is_kept(store, count));
+        } else {
+            let lost = usual.copies.iter().filter(|(store, count)| !is_kept(store, count));
+            usual.overwritten.extend(lost.map(|(store, _)| store.clone()));
+        }
+
+        self.checker.add(ran.effect);
+        Ok(true)
+    }
+
+    /// Takes more references, until a case's runs match them or the effort is spent.
+    pub async fn corroborate(&mut self, tried: &mut Tried, Effort(total, time): Effort) -> Res<()> {
+        let began = Instant::now();
+        for taken in 0.. {
+            let effects = tried
+                .runs
+                .iter()
+                .map(|ran| &ran.effect)
+                .chain(tried.runs.iter().flat_map(|ran| &ran.with_next));
+            let Some(count) = effects.into_iter().find(|it| self.mismatch(it).is_some()).map(|it| it.orders)
+            else {
+                break;
+            };
+
+            let is_spent =
+                taken >= MORE_MIN && (self.checker.references(count) >= total || began.elapsed() > time);
+            // A race in which an order has failed is also compared with single ones.
+            if is_spent || !self.take_reference(count).await? || count > 1 && !self.take_reference(1).await? {
+                break;
+            }
+        }
+        self.judge_again(tried);
+        Ok(())
+    }
+
+    /// Judges a case by the facts as they are now. A harm can only be cleared.
+    pub fn judge_again(&self, tried: &mut Tried) {
+        if tried.runs.is_empty() || self.has_rules() {
+            return;
+        }
+
+        for ran in tried.runs.iter_mut().filter(|ran| !ran.is_mixed) {
+            ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
+            let is_of_data =
+                ran.harm.as_ref().is_some_and(|it| matches!(it.damage, Damage::Lost | Damage::Doubled));
+            if is_of_data && self.comparison(ran).harm().is_none() {
+                ran.harm = ran.other_harm.clone();
+            }
+        }
+        (tried.fate, tried.why) = self.fate(&tried.runs);
+    }
+}

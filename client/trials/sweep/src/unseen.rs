@@ -1,0 +1,127 @@
+//! Names what a sweep has not seen or not tried, each with the option that helps.
+
+use crate::peers::{self, Seen};
+use crate::runs::Runner;
+use crate::trace::code;
+use plait_control::aim::{Client, Kind, Service, is_one_step};
+use plait_control::cluster::Cluster;
+use plait_control::fail::Res;
+use plait_control::ports::BLOCK;
+use plait_control::text::{counted, span};
+use std::time::Duration;
+
+#[derive(Default)]
+pub(crate) struct Unseen {
+    /// These make the verdict unknown.
+    pub doubts: Vec<String>,
+    /// The end of a valid verdict's sentence.
+    pub caveats: String,
+    pub outside: Vec<String>,
+}
+
+/// What the sweep has not tried. `window` is the time for which it has awaited requests after a run.
+fn outside(runner: &Runner<'_>, window: Duration) -> Vec<String> {
+    let (options, baseline) = (runner.options, &runner.baseline);
+    let parts = [
+        (!runner.judges_races(), "races, which need a check".to_owned()),
+        (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
+        (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
+        (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
+        (
+            baseline.warming_writes > 0,
+            format!("{} of the first run only", counted(baseline.warming_writes as u64, "write")),
+        ),
+        (true, format!("time-outs over {} (--late-by)", span(options.late_by))),
+        (true, format!("work after a pause of {} (--settle)", span(window))),
+        (
+            runner.connections.contains(&Seen::Forbidden),
+            "other servers, because the system hides the sockets".to_owned(),
+        ),
+        (!runner.has_rules() && !runner.gauge.reads_files(), "the files, which were not read".to_owned()),
+        (true, "faults of files, and two failures at once".to_owned()),
+    ];
+    parts.into_iter().filter(|(applies, _)| *applies).map(|(_, part)| part).collect()
+}
+
+impl Unseen {
+    pub async fn of(runner: &mut Runner<'_>) -> Res<Unseen> {
+        let mut unseen = Unseen { outside: outside(runner, runner.window().await?), ..Unseen::default() };
+        unseen.outside.extend(runner.subject.accepted.ignored().iter().map(|it| format!("{it} (ignored)")));
+        if runner.options.rubric.is_some() {
+            return Ok(unseen);
+        }
+
+        unseen.doubts.extend(runner.gauge.unread.iter().filter(|_| !runner.has_rules()).cloned());
+        unseen.add_services(runner);
+        unseen.add_servers(runner)?;
+        unseen.add_workers(runner).await?;
+        unseen.add_procedures(runner).await?;
+        Ok(unseen)
+    }
+
+    fn add_services(&mut self, runner: &Runner<'_>) {
+        for (service, name, variable) in
+            [(Service::Sql, "SQL", "DATABASE_URL"), (Service::Cache, "the cache", "REDIS_URL")]
+        {
+            if runner.baseline.requests.iter().all(|it| it.service != service || it.kind == Kind::Setup) {
+                self.caveats += &format!("; {name} got no request");
+                self.outside.push(format!("{name}, which got no request (${variable})"));
+            }
+        }
+    }
+
+    fn add_servers(&mut self, runner: &Runner<'_>) -> Res<()> {
+        let base = Cluster::load(&runner.ctx.place)?.block().base();
+        let is_of_cluster = |port: u16| port.checked_sub(base).is_some_and(|offset| offset < BLOCK);
+
+        for peers::Server { address, is_database } in
+            peers::others(&runner.connections, &runner.stage.shell.mark(), is_of_cluster)
+        {
+            if is_database && !runner.subject.accepted.leaves_out("server", &address) {
+                self.doubts.push(format!(
+                    "the application uses the database at {address}, past the proxies; let it connect as `plait env` says, or accept `ignore server {address}`"
+                ));
+            } else if runner.options.check_commands.is_empty() {
+                self.caveats += &format!("; {address} was used too, and only --check-command can check it");
+                self.outside.push(format!("effects at {address} (--check-command)"));
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_workers(&mut self, runner: &Runner<'_>) -> Res<()> {
+        let connects = runner.stage.proxy.look().await?.connects;
+        let has_stranger = runner.baseline.requests.iter().any(|it| it.client == Client::Other && it.commits);
+
+        for (_, worker) in
+            (1..).zip(&runner.stage.workers).filter(|(number, _)| !connects.contains_key(number))
+        {
+            let name = worker.name();
+            self.outside.push(format!("crashes of {name}, which has no connection of its own"));
+            if has_stranger {
+                self.doubts.push(format!(
+                    "{name} got no crash, because it has no connection of its own; let it connect without a relay, or start it without --worker"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    async fn add_procedures(&mut self, runner: &mut Runner<'_>) -> Res<()> {
+        for procedure in runner.gauge.sql.procedures().await? {
+            let names_it = |shape: &str| {
+                let mut words = shape.split(|it: char| !it.is_alphanumeric() && it != '_');
+                words.any(|word| word.eq_ignore_ascii_case("CALL"))
+                    && words.any(|word| word.eq_ignore_ascii_case(&procedure[0]))
+            };
+            let mut calls = runner.baseline.requests.iter().filter(|it| names_it(&it.shape));
+            if let Some(call) = calls.find(|it| !is_one_step(&procedure[1], it.may_conflict)) {
+                self.doubts.push(format!(
+                    "{} may commit in steps or hide an error, and no failure can be aimed inside it; let it be one transaction",
+                    code(&call.shape)
+                ));
+            }
+        }
+        Ok(())
+    }
+}
