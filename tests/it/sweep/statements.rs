@@ -108,7 +108,6 @@ fn a_read_only_server_is_real(cluster: &Cluster) {
     root.ok("SET GLOBAL read_only = OFF");
 }
 
-/// The conflict ends the statement that runs at that moment, so the first result is a success.
 fn a_conflict_in_a_batch_is_a_later_result(cluster: &Cluster) {
     let mut gate = Raw::open(cluster, 2);
     gate.ok("DO GET_LOCK('gate', 0)");
@@ -120,8 +119,14 @@ fn a_conflict_in_a_batch_is_a_later_result(cluster: &Cluster) {
         Raw::open(cluster, 3).ok(TAKE);
         gate.ok("DO RELEASE_LOCK('gate')");
     };
-    let real = batch(Raw::open(cluster, 2), "DO GET_LOCK('gate', 60)", conflict);
-    assert_eq!((real[0], real.last()), (None, Some(&Some(1213))), "{real:?}");
+
+    // With its own retry, Galera reports no error at all.
+    let mut client = Raw::open(cluster, 2);
+    client.ok("SET wsrep_retry_autocommit = 0");
+    let real = batch(client, "DO GET_LOCK('gate', 60)", conflict);
+
+    aim(cluster, "conflict", "COMMIT");
+    assert_eq!(batch(at_door(cluster), "DO 1", || {}), real);
 }
 
 #[test]
