@@ -39,7 +39,8 @@ $store = static function () use ($driver, $order, $statements, $host, $port, $us
     } catch (PDOException | mysqli_sql_exception $error) {
         // A persistent connection would keep its transaction, and would stay with a read-only server.
         [['id' => $id]] = [...$db->query('SELECT CONNECTION_ID() AS id')];
-        $db->query(str_contains($error->getMessage(), 'read-only') ? "KILL $id" : 'ROLLBACK');
+        $end = str_contains($error->getMessage(), 'read-only') ? "KILL $id" : 'ROLLBACK';
+        $db instanceof PDO ? $db->exec($end) : $db->query($end);
         throw $error;
     }
 };
