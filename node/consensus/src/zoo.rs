@@ -74,7 +74,7 @@ plait_base::planted_bugs! {
     PinnedApart,
     /// A read is answered before this node has applied its read index.
     IndexNotAwaited,
-    /// Applying every 128th entry crashes the process. A cluster's start takes far fewer.
+    /// Applying every sixteenth entry crashes the process.
     ApplyPanics,
     /// The checksum of a frame is not verified.
     FrameNotChecked,

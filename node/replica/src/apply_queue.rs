@@ -119,7 +119,7 @@ impl<S: Replicated> ApplyQueue<S> {
                 Seen::Stale => None,
                 Seen::Before(bytes) if !zoo::on(Bug::DuplicateApplied) => Some(S::decode_verdict(bytes)),
                 _ => {
-                    if zoo::on(Bug::ApplyPanics) && entry.index.0.is_multiple_of(128) {
+                    if zoo::on(Bug::ApplyPanics) && entry.index.0.is_multiple_of(16) {
                         panic!("a planted bug: {} can't be applied", entry.index);
                     }
                     let verdict = self.state.apply(place, id, &proposal.op, budget)?;
