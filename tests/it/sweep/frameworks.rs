@@ -136,7 +136,10 @@ fn laravel() {
     only_doubts(queue("work fixed"), &["it depends on a lock"]);
     finds(sweep(&format!("{LARAVEL} read"), &["--stale-reads"]), "lost", "stale-read");
     // The repair reads from the connection that has written.
-    only_doubts(sweep(&format!("{LARAVEL} read fixed"), &["--stale-reads"]), &["no read could be stale"]);
+    only_doubts(
+        sweep(&format!("{LARAVEL} read fixed"), &["--stale-reads"]),
+        &["no read could be stale", "1 effect to review, such as: the command fails, and leaves jobs +1"],
+    );
 }
 
 #[test]
