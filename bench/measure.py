@@ -27,6 +27,25 @@ TOP = Path(__file__).resolve().parent.parent
 # One row of a table: the table's name, the row's label, and its figures by column.
 Row = tuple[str, str, dict[str, float]]
 
+SIDEKIQ_JOB = """
+require "sidekiq"
+require "mysql2"
+
+class Store
+  include Sidekiq::Worker
+
+  def perform(name)
+    host, port = ENV.fetch("PLAIT_SQL").split(":")
+    sql = Mysql2::Client.new(host: host, port: port.to_i, username: "plait", password: "plait", database: "shop")
+    sql.query("INSERT INTO orders (name) VALUES ('#{sql.escape(name)}')")
+  ensure
+    sql&.close
+  end
+end
+
+Store.perform_async(ENV.fetch("PLAIT_ORDER")) unless Sidekiq.server?
+"""
+
 
 def run(command: str) -> str:
     """Returns all that a command prints. Ends the script if the command fails."""
@@ -262,6 +281,20 @@ def grading() -> Iterator[Row]:
         yield "grading", starter.parent.name, {"seconds": seconds(f"plait lab grade {lab} -- python3 {solution}")}
 
 
+def sweep() -> Iterator[Row]:
+    """Sweeps one job of Sidekiq, with the defaults of both."""
+    job = Path(os.environ["PLAIT_HOME"], "job.rb")
+    job.write_text(SIDEKIQ_JOB)
+    command = ["plait", "sweep", "--json", "--worker", f"sidekiq -r {shlex.quote(str(job))}", "--", "ruby", str(job)]
+
+    with cluster():
+        run("plait sql -e 'CREATE TABLE orders (id SERIAL PRIMARY KEY, name TEXT)'")
+        began = time.monotonic()
+        counts = json.loads(subprocess.run(command, capture_output=True).stdout)["counts"]
+        took = time.monotonic() - began
+    yield "sweep", "one job of Sidekiq", {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
+
+
 def console() -> Iterator[Row]:
     yield from listed("console", run(f"node {TOP}/tests/console/bench.js ready cost"), {
         "from navigation to the first frame in a new browser profile, ms": "ready .*: median # ms",
@@ -281,7 +314,8 @@ def playground() -> Iterator[Row]:
 
 
 PARTS: list[Callable[[], Iterator[Row]]] = [
-    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, site, grading, console, playground,
+    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, site, grading, sweep,
+    console, playground,
 ]
 
 

@@ -38,7 +38,7 @@ fn a_job_that_is_popped_and_not_noted_is_lost() {
         verdict(&sweep(&cluster, "push", &["--worker", &program("popping-worker"), "--wait-limit", "8s"]), 1);
     let finding = &swept["findings"][0];
     assert_eq!(finding["failure"], "the answer to `BLPOP orders` is lost");
-    has(&finding["outcome"], "not stored, even after");
+    has(&finding["outcome"], "not stored, and nothing is left of its job");
     has(&finding["remedy"], "LMOVE");
     has(&swept["recorded"], "INSERT IGNORE INTO order_keys");
 }

@@ -37,8 +37,8 @@ pub struct Naming {
 
 /// The numbers of the orders that `bytes` name. A name is the sweep's `mark`, a number and an `x`, in any case.
 pub fn orders_in<'a>(bytes: &'a [u8], mark: &'a str) -> impl Iterator<Item = u64> + 'a {
-    let places = bytes.windows(mark.len()).enumerate();
-    places.filter(|(_, some)| some.eq_ignore_ascii_case(mark.as_bytes())).filter_map(|(at, _)| {
+    let places: Vec<usize> = memchr::memmem::find_iter(&bytes.to_ascii_lowercase(), mark).collect();
+    places.into_iter().filter_map(|at| {
         let rest = &bytes[at + mark.len()..];
         let digits = rest.iter().position(|byte| !byte.is_ascii_digit())?;
         str::from_utf8(&rest[..digits])

@@ -152,14 +152,14 @@ impl Accepted {
 /// True for a line that only has amounts, as those of release 0.3, if it names each unusual one. It covers the values in rows whose number it names.
 fn has_amounts(line: &str, mismatch: &Mismatch) -> bool {
     let rest = if mismatch.lead == FAILS { line.strip_prefix(&normal(FAILS)) } else { Some(line) };
-    let Some(rest) = rest else { return false };
-    let column = |clause: &str| {
-        mismatch.amounts.iter().find(|(_, it)| released(it) == clause).map(|(column, _)| column)
-    };
+    let Some(rest) = rest.filter(|it| it.contains(",usually")) else { return false };
+    let amounts = mismatch.amounts();
+    let column =
+        |clause: &str| amounts.iter().find(|(_, it)| released(it) == clause).map(|(column, _)| column);
     let Some(named) = rest.split(';').map(column).collect::<Option<Vec<&Column>>>() else { return false };
 
     let is_covered = |it: &Difference| {
         named.contains(&&it.column) || !it.is_amount && named.contains(&&it.column.store.rows())
     };
-    line.contains(",usually") && mismatch.from_usual.iter().all(is_covered)
+    mismatch.from_usual.iter().all(is_covered)
 }

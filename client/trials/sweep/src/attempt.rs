@@ -101,7 +101,7 @@ impl Runner<'_> {
     /// True if two runs are like a reference of two orders in a row.
     fn is_pair(&self, case: &Ran, next: &Ran) -> bool {
         let is_next = case.orders[0].number + 1 == next.orders[0].number;
-        is_next && self.baseline.is_repeatable && self.options.before.is_none()
+        is_next && !next.is_disturbed() && self.baseline.is_repeatable && self.options.before.is_none()
     }
 
     /// `Err` has a check that fails before the command has run.
@@ -182,7 +182,11 @@ impl Runner<'_> {
             Ok(Episode { ran, is_alive: true })
                 if ran.hit().is_none() || (ran.has_hung() || ran.is_disturbed()) && ran.harm.is_none() =>
             {
-                self.episode(fault).await
+                let mut second = self.episode(fault).await?;
+                if let Ok(Episode { ran, .. }) = &mut second {
+                    ran.is_mixed = ran.is_disturbed();
+                }
+                Ok(second)
             }
             first => Ok(first),
         }
@@ -252,24 +256,23 @@ impl Runner<'_> {
         };
         tried.runs.push(ran);
 
-        let is_new =
-            !self.has_rules() && self.line(&tried.runs).is_some_and(|line| !self.confirmed.contains(&line));
-        if is_alive && is_new {
+        let goes_on = is_alive && !tried.runs[0].is_deferred;
+        let is_new = !self.has_rules() && !self.new_clauses(&tried.runs).is_empty();
+        if goes_on && is_new {
             self.corroborate(tried, FOR_NEW).await?;
         }
 
         let fate = self.fate(&tried.runs).0;
-        if is_alive
+        if goes_on
             && (fate == Fate::Harmful || fate == Fate::Differs && is_new)
             && let Ok(again) = self.reach(fault).await?
         {
             is_alive = again.is_alive;
             tried.runs.push(again.ran);
 
-            let [first, second] = [&tried.runs[..1], &tried.runs[1..]].map(|run| self.line(run));
-            if first == second {
-                self.confirmed.extend(first);
-            } else if is_alive && is_new && self.line(&tried.runs).is_some() {
+            let [first, second] = [&tried.runs[..1], &tried.runs[1..]].map(|run| self.new_clauses(run));
+            self.confirmed.extend(&first & &second);
+            if is_alive && is_new && !self.new_clauses(&tried.runs).is_empty() {
                 self.corroborate(tried, FOR_UNSTEADY).await?;
             }
         }

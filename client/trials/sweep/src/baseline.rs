@@ -71,7 +71,10 @@ struct Sample {
     after: Reading,
 }
 
-fn names<'a>(requests: impl IntoIterator<Item = &'a Request>) -> BTreeSet<(u32, u32)> {
+/// Requests, each by its key and its occurrence.
+pub(crate) type Names = BTreeSet<(u32, u32)>;
+
+pub(crate) fn names<'a>(requests: impl IntoIterator<Item = &'a Request>) -> Names {
     requests.into_iter().map(|request| (request.key, request.nth)).collect()
 }
 
@@ -130,6 +133,13 @@ fn check(ctx: &Context, ran: &Ran) -> Res<()> {
     })
 }
 
+/// The requests that have named the order or changed something. A timer may have sent the others.
+fn work(sample: &Sample) -> Names {
+    let is_write =
+        |it: &Request| it.is_stored && !it.is_poll && (it.service == Service::Sql || it.yields > 0);
+    names(sample.ran.requests.iter().filter(|it| it.names_order || is_write(it)))
+}
+
 fn are_alike(samples: &[Sample]) -> bool {
     let of_data = |it: &Sample| names(it.ran.requests.iter().filter(|request| request.kind != Kind::Setup));
     samples[1..]
@@ -156,7 +166,9 @@ impl Runner<'_> {
 
         let (mut ran, before) = self.perform(&orders, None).await?;
         if ran.successes() > 0 && (is_first || is_blind || self.baseline.works_later) {
-            self.watch_tail(&mut ran, is_first).await?;
+            // If each run were watched for long, a slow heartbeat would seem to be a part of all.
+            let expected = last.map(work).filter(|it| !it.is_empty());
+            self.watch_tail(&mut ran, is_first, expected.filter(|_| !is_blind)).await?;
         }
         if is_first {
             self.gauge.survey(&self.naming).await?;
@@ -330,6 +342,16 @@ impl Runner<'_> {
                 "each run changes {} by a way that no failure can be aimed at; {advice}",
                 code(table)
             ));
+        }
+
+        let has_cache_write = baseline.requests.iter().any(|it| it.service == Service::Cache && it.commits);
+        if let Some(keys) = self.checker.stores().find(|it| it.area == Area::Keys && !self.ignores(&it.rows()))
+            && doubts.is_empty()
+            && !has_cache_write
+            && !baseline.has_queue
+            && self.options.settle.is_none()
+        {
+            doubts.push(format!("each run changes the keys {}, past the proxies; {advice}", code(&keys.name)));
         }
 
         self.baseline.doubts.extend(doubts);

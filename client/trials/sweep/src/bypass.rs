@@ -15,6 +15,10 @@ const DOORS: [&str; 3] = ["sql", "cache", "replica"];
 const ESTABLISHED: &str = "01";
 const TIME_WAIT: &str = "06";
 const LISTENING: &str = "0A";
+/// The end of an address in 127.0.0.0/8. The kernel writes its bytes in reverse.
+const LOOPBACK: &str = "7F:";
+/// No socket has this inode.
+const REMOTE: u64 = 0;
 /// The flag of a Unix socket that listens.
 const ACCEPTING: &str = "00010000";
 /// The unit of the kernel's timers in these tables.
@@ -27,7 +31,7 @@ const REUSE_AFTER: Duration = Duration::from_millis(500);
 pub(crate) struct Socket {
     /// The port of the client, and that of the node.
     ports: (u16, u16),
-    /// The inode, if this is the client's end and the connection is open.
+    /// The inode, if this is the client's end and the connection is open. A client on another host has [`REMOTE`].
     open_as: Option<u64>,
     /// When the kernel will forget the connection, if it is closed.
     expires: Option<Instant>,
@@ -49,7 +53,8 @@ fn socket(line: &str, read_at: Instant, is_door: impl Fn(u16) -> bool) -> Option
         let inode = fields.get(9)?.parse().ok().filter(|_| fields[3] == ESTABLISHED);
         Some(Socket { ports: (own, other), open_as: inode, expires })
     } else {
-        is_door(own).then_some(Socket { ports: (other, own), open_as: None, expires })
+        let is_remote = fields[3] == ESTABLISHED && !fields[2].contains(LOOPBACK);
+        is_door(own).then_some(Socket { ports: (other, own), open_as: is_remote.then_some(REMOTE), expires })
     }
 }
 
@@ -63,11 +68,11 @@ pub(crate) fn holders() -> BTreeMap<u64, u32> {
     holders
 }
 
-/// The inodes of all sockets that wait for clients.
-pub(crate) fn listening() -> BTreeSet<u64> {
+/// The inodes of all sockets that wait for clients, in the network namespace of a process.
+pub(crate) fn listening(pid: u32) -> BTreeSet<u64> {
     let mut inodes = BTreeSet::new();
     for (table, state, inode_at) in [("tcp", LISTENING, 9), ("tcp6", LISTENING, 9), ("unix", ACCEPTING, 6)] {
-        let table = std::fs::read_to_string(format!("/proc/net/{table}")).unwrap_or_default();
+        let table = std::fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default();
         let lines = table.lines().filter(|line| line.split_whitespace().nth(3) == Some(state));
         inodes.extend(lines.filter_map(|line| line.split_whitespace().nth(inode_at)?.parse::<u64>().ok()));
     }

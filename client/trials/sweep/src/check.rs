@@ -9,6 +9,7 @@
 mod compare;
 mod effect;
 mod facts;
+pub(crate) mod recording;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -26,17 +27,23 @@ pub(crate) type Ignores<'a> = &'a dyn Fn(&Column) -> bool;
 
 /// The ways in which a run matches no reference.
 #[derive(Debug, Clone)]
-pub(crate) struct Mismatch {
+pub(crate) struct Mismatch<'a> {
     /// The beginning of its line.
     pub lead: &'static str,
     /// Its differences from the nearest reference.
     pub differences: Vec<Difference>,
-    /// Its differences from the references with as many orders, and all that can be said of its amounts.
+    /// Its differences from the references with as many orders.
     pub from_usual: Vec<Difference>,
-    pub amounts: Vec<(Column, String)>,
+    facts: &'a Facts,
+    found: &'a Effect,
 }
 
-impl Mismatch {
+impl Mismatch<'_> {
+    /// All that can be said of its rows and sums.
+    pub fn amounts(&self) -> Vec<(Column, String)> {
+        Comparison { facts: self.facts, found: self.found, ignores: &|_| false }.amounts()
+    }
+
     pub fn line(&self, has_values: bool) -> String {
         let clauses: Vec<&str> = self.differences.iter().map(|it| it.clause(has_values)).collect();
         format!("{}{}", self.lead, clauses.join("; "))
@@ -61,13 +68,18 @@ impl Checker {
         self.pair = (!pairs.is_empty()).then(|| Facts::of(&pairs, &all).without_chance(&self.single));
     }
 
+    /// The recorded runs of its references.
+    pub fn sources(&self) -> Vec<recording::Run> {
+        self.references.iter().filter_map(|it| it.source.clone()).collect()
+    }
+
     /// The number of references with so many orders.
     pub fn references(&self, orders: usize) -> usize {
         self.references.iter().filter(|it| it.orders == orders).count()
     }
 
     /// An acknowledged order must match a reference. One that has failed may also have changed nothing.
-    pub fn check(&self, found: &Effect, ignores: Ignores<'_>) -> Option<Mismatch> {
+    pub fn check<'a>(&'a self, found: &'a Effect, ignores: Ignores<'_>) -> Option<Mismatch<'a>> {
         let facts = if found.orders == 1 { &self.single } else { self.pair.as_ref()? };
         let usual = Comparison { facts, found, ignores };
         let single = Comparison { facts: &self.single, found, ignores };
@@ -88,7 +100,7 @@ impl Checker {
             (1, _) => "one of two orders fails: ",
             _ => "two orders: ",
         };
-        Some(Mismatch { lead, differences, from_usual, amounts: usual.amounts() })
+        Some(Mismatch { lead, differences, from_usual, facts, found })
     }
 
     /// True if the extra rows of a store cancel each other, as a reservation and its release do.

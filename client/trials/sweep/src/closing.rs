@@ -1,9 +1,10 @@
 //! The end of a sweep. It waits for late work, counts everything again, and names what no case has covered.
 
 use crate::cases::{Fate, Tried};
+use crate::check::Store;
 use crate::judge::{Damage, miscounted};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
-use crate::trace::{code, writes_to};
+use crate::trace::{code, targets, writes_to};
 use plait_control::aim::{Change, Client, Request};
 use plait_control::context::Step;
 use plait_control::fail::Res;
@@ -34,9 +35,11 @@ impl Runner<'_> {
                 ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
             }
             let stores = || self.baseline.usual.copies.keys();
-            if ran.orders.iter().all(|it| {
+            let is_unchanged = ran.orders.iter().all(|it| {
                 stores().all(|store| it.copies.get(store) == self.census.copies(it.number).get(store))
-            }) {
+            });
+            let is_delivered = ran.is_deferred && !ran.is_mixed && !self.awaits_job(ran);
+            if is_unchanged && !is_delivered {
                 continue;
             }
 
@@ -70,7 +73,8 @@ impl Runner<'_> {
         let is_unfinished = || ran.successes() > 0 && self.baseline.usual.counted(&ran.requests).any(is_owed);
         let has_time = ran.watched.is_some_and(|(since, _)| since.elapsed() < self.options.wait_limit);
         has_time
-            && (is_lost(ran) && !self.options.prepares()
+            && (is_lost(ran) && !ran.is_gone() && !self.options.prepares()
+                || ran.is_deferred && self.awaits_job(ran)
                 || self.baseline.has_queue && !is_invalid && is_unfinished())
     }
 
@@ -82,7 +86,7 @@ impl Runner<'_> {
     }
 
     async fn await_late_work(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<()> {
-        let (began, window) = (Instant::now(), self.window().await?);
+        let mut ends = Instant::now() + self.window().await?;
         loop {
             let requests = self.idle().await?;
             self.strays.note(&requests);
@@ -95,12 +99,14 @@ impl Runner<'_> {
                 .flat_map(|tried| &tried.runs)
                 .filter(|ran| self.baseline.works_later && self.is_open(ran, is_invalid));
             let Some(order) = open.map(|ran| ran.orders[0].number).next_back() else {
-                if began.elapsed() >= window {
+                if Instant::now() >= ends {
                     return Ok(());
                 }
                 continue;
             };
 
+            // A job that has just left its queue is not done yet.
+            ends = ends.max(Instant::now() + self.baseline.short_wait);
             step.now(&format!(
                 "a queue may deliver a job again; waiting for up to {} (--wait-limit)",
                 text::span(self.options.wait_limit)
@@ -111,8 +117,19 @@ impl Runner<'_> {
         }
     }
 
+    /// True if a write goes only to data that is not compared.
+    pub fn is_left_out(&self, write: &Request) -> bool {
+        let is_ignored =
+            |store: Store| self.ignores(&store.rows()) || self.gauge.background.stores.contains(&store);
+        !self.has_rules() && !write.targets.is_empty() && targets(write, &self.naming).all(is_ignored)
+    }
+
     /// Drops the rare writes that the application also sends when it is idle.
     async fn excuse_periodic_writes(&mut self) -> Res<()> {
+        let mut seen = std::mem::take(&mut self.strays.seen);
+        seen.retain(|_, (write, _)| !self.is_left_out(write));
+        self.strays.seen = seen;
+
         let runs = self.orders_made;
         let may_be_periodic = |(write, times): &(Request, u64)| {
             !write.names_order && write.client != Client::Command && 2 * times <= runs
@@ -191,15 +208,14 @@ impl Runner<'_> {
         if self.options.accept || cases.iter().all(|tried| tried.fate != Fate::Harmful) {
             self.excuse_periodic_writes().await?;
             doubts.extend(self.late_harm(cases).await?);
+            if !self.has_rules() && cases.iter().flat_map(|tried| &tried.runs).any(|ran| ran.is_mixed) {
+                doubts.push(
+                    "an order came after its case, so it was counted, but not compared; raise --wait-limit"
+                        .to_owned(),
+                );
+            }
         }
 
-        if let Some((write, _)) = self.strays.seen.values().next() {
-            doubts.push(format!(
-                "no case has failed {}, such as {}, which came late or only in some runs; let --before make the runs alike, or --settle wait longer",
-                counted(self.strays.seen.len() as u64, "write"),
-                code(&write.shape)
-            ));
-        }
         let unread = self.stage.proxy.take().await?.unread;
         doubts.extend(
             unread.iter().map(|(why, n)| format!("{} could not be read: {why}", counted(*n, "connection"))),

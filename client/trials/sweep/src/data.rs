@@ -56,6 +56,10 @@ impl Background {
         }
     }
 
+    fn is_empty(&self) -> bool {
+        self.stores.is_empty() && self.rows.is_empty()
+    }
+
     pub fn has(&self, store: &Store, key: &str) -> bool {
         self.stores.contains(store) || self.rows.contains(&(store.clone(), key.to_owned()))
     }

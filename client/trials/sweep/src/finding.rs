@@ -226,8 +226,11 @@ pub(crate) fn findings(
         }
 
         let was_awaited = baseline.works_later && matches!(harm.damage, Damage::Lost | Damage::Broken(_));
-        let when =
-            if was_awaited { format!(", even after {}", text::span(ran.waited())) } else { String::new() };
+        let when = match was_awaited {
+            true if ran.is_gone() => ", and nothing is left of its job".to_owned(),
+            true => format!(", even after {}", text::span(ran.waited())),
+            false => String::new(),
+        };
         let mut elsewhere = ran.orders[0]
             .copies
             .keys()

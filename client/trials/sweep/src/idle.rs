@@ -1,5 +1,6 @@
 //! Watches the application while no command runs. What it keeps sending then is *background*, and gets no failure.
 
+use crate::baseline::{Names, names};
 use crate::check::{Area, Store};
 use crate::runs::{Ran, Runner};
 use crate::stage::QUIET;
@@ -17,6 +18,8 @@ const LISTEN: Duration = Duration::from_millis(300);
 const LINGER: Duration = Duration::from_secs(1);
 /// With one, they are watched until nothing new has come for this time. Some workers poll every three seconds.
 const WINDOW: Duration = Duration::from_millis(3500);
+/// A worker that writes at its start may have a heartbeat, and is watched for this time. Many beat every five seconds.
+const HEARTBEAT: Duration = Duration::from_millis(5500);
 /// The first runs wait so long for workers that have done nothing yet, and for processes that the command has left.
 const SILENT_MAX: Duration = Duration::from_secs(10);
 /// The application must come to rest within this time.
@@ -79,12 +82,16 @@ impl Runner<'_> {
         }
 
         let (began, mut seen) = (Instant::now(), BTreeSet::new());
+        let mut window = LINGER;
         for round in 0.. {
             let before = self.gauge.now.clone();
-            sleep(if round == 0 { LINGER } else { WINDOW }).await;
+            sleep(window).await;
             self.stage.workers.iter().try_for_each(|worker| worker.check())?;
             let requests = proxy.take().await?.requests;
             self.gauge.read(&requests, &self.naming).await?;
+
+            let may_beat = round == 0 && requests.iter().any(|it| it.is_stored);
+            window = window.max(if may_beat { HEARTBEAT } else { WINDOW });
 
             // A slow poll may not come again in the last round.
             if !requests.iter().any(is_work) {
@@ -96,7 +103,9 @@ impl Runner<'_> {
 
             let of_data = || requests.iter().filter(|it| it.kind != Kind::Setup);
             match of_data().filter(|it| seen.insert(it.habit()) || is_work(it)).collect::<Vec<_>>().pop() {
-                Some(new) if began.elapsed() > self.rest_limit() => return Err(never_rests(new)),
+                Some(new) if round > 1 && began.elapsed() > self.rest_limit() => {
+                    return Err(never_rests(new));
+                }
                 None if round > 0 => {
                     self.naming.background.extend(of_data().map(Request::habit));
                     for change in self.gauge.now.changes_since(&before, &self.naming) {
@@ -117,7 +126,8 @@ impl Runner<'_> {
     }
 
     /// Waits after one of the first runs until nothing new has come for a while, and learns the polls that go on.
-    pub async fn watch_tail(&mut self, ran: &mut Ran, is_first: bool) -> Res<()> {
+    /// The wait is short once the run has sent all requests that are `expected`.
+    pub async fn watch_tail(&mut self, ran: &mut Ran, is_first: bool, expected: Option<Names>) -> Res<()> {
         sleep(QUIET).await;
         let (began, window) = (Instant::now(), self.window().await?);
         loop {
@@ -137,6 +147,10 @@ impl Runner<'_> {
             let expects_more =
                 self.has_leftovers() || is_first && !(1..=self.stage.workers.len() as u8).all(has_worked);
             let calm = now.saturating_sub(news.map_or(ran.settled, |it| it.at));
+            let is_whole = expected.as_ref().is_some_and(|it| it.is_subset(&names(&ran.requests)));
+            if is_whole && !expects_more && calm >= LISTEN {
+                return Ok(());
+            }
             if calm >= if expects_more { SILENT_MAX.min(self.options.wait_limit) } else { window }
                 || ran.requests.len() >= REQUESTS_MAX
             {

@@ -6,7 +6,7 @@ use crate::data::Copies;
 use crate::data::sql::{SHOWN_CHARS_MAX, Sql};
 use crate::runs::Ran;
 use crate::shell::{Exit, Shell};
-use crate::trace::{Usual, code, writes_to};
+use crate::trace::{Usual, code, targets, writes_to};
 use plait_control::aim::{Change, Naming, Request, Service, plain};
 use plait_control::fail::{Fail, Res};
 
@@ -131,12 +131,7 @@ pub(crate) struct Comparison<'a> {
 impl Comparison<'_> {
     /// True if the run has also changed the target of this write in another way, which may have made up for it.
     fn has_other_way(&self, write: &Request) -> bool {
-        let store = |target: &String| match write.service {
-            Service::Sql => Store { area: Area::Table, name: target.clone() },
-            Service::Cache => Store { area: Area::Keys, name: self.naming.key_shape(target) },
-        };
-        let mut stores = write.targets.iter().map(store);
-        stores
+        targets(write, self.naming)
             .any(|store| self.usual.unusual(&self.ran.requests).any(|it| writes_to(it, &store, self.naming)))
     }
 

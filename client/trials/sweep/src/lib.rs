@@ -35,6 +35,7 @@ mod strays;
 mod trace;
 mod unseen;
 mod verdict;
+mod waiting;
 mod workers;
 
 pub use accepted::ACCEPTED_FILE;
@@ -270,6 +271,7 @@ async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Op
         .step("recount", "counting everything again", async |step| runner.finish(&mut cases, step).await)
         .await?;
 
+    runner.save_recording(&cases)?;
     let groups = review::groups(runner, &mut cases)?;
     let swept = verdict::finish(trial, runner, &cases, groups, doubts).await?;
     if let Some(path) = &options.junit {
@@ -288,7 +290,7 @@ async fn restore(Runner { ctx, stage, mut gauge, naming, start, .. }: Runner<'_>
     // A query may have been cancelled halfway.
     gauge.sql = data::sql::Sql::new(ctx);
     gauge.survey(&naming).await?;
-    gauge.reset(&start, &naming).await?;
+    gauge.reset(&start, &naming, false).await?;
     gauge.check_complete()
 }
 

@@ -1,6 +1,7 @@
 //! Gives the checker its runs: turns readings into effects, and takes more references when a fact may have held by chance.
 
 use crate::cases::Tried;
+use crate::check::recording::{RECORDING_VARIABLE, Recording, Run};
 use crate::check::{Area, Column, Effect, Ignores, Mismatch, Row, RowChange, Setting, Store};
 use crate::data::Reading;
 use crate::judge::Damage;
@@ -10,9 +11,11 @@ use crate::strays::has_effect;
 use crate::trace::code;
 use plait_control::aim::{Change, Client, Request, Service};
 use plait_control::fail::Res;
+use plait_control::home;
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// A new difference must outlast so many more references, however long they take.
+/// A new difference must outlast so many more references, however long they take, until there are twice as many as its effort asks for.
 const MORE_MIN: usize = 3;
 
 /// The further effort for a difference: references are taken until there are so many, or for so long.
@@ -51,31 +54,54 @@ impl Runner<'_> {
         let orders: Vec<u64> = runs.iter().flat_map(|ran| &ran.orders).map(|order| order.number).collect();
         let acknowledged = runs.iter().map(|ran| ran.successes()).sum();
         let clock = (before.at_ms / 1000, after.at_ms / 1000);
-        Effect::of(&changes, &Setting { mark: &self.stage.mark, orders: &orders, acknowledged, clock })
+        let setting = Setting { mark: self.stage.mark.clone(), orders, acknowledged, clock };
+
+        let mut effect = Effect::of(&changes, &setting);
+        effect.source = std::env::var_os(RECORDING_VARIABLE).map(|_| Run { setting, changes });
+        effect
     }
 
-    pub fn mismatch(&self, effect: &Effect) -> Option<Mismatch> {
+    pub fn mismatch<'a>(&'a self, effect: &'a Effect) -> Option<Mismatch<'a>> {
         self.checker.check(effect, &|column| self.ignores(column))
     }
 
     /// The differences of a case's runs. If they have none, each may still have spoilt the order after it.
-    pub fn mismatches(&self, runs: &[Ran], ignores: Ignores<'_>) -> Vec<Mismatch> {
+    pub fn mismatches<'a>(&'a self, runs: &'a [Ran], ignores: Ignores<'_>) -> Vec<Mismatch<'a>> {
         let runs = || runs.iter().filter(|ran| !ran.is_mixed);
         let own: Vec<Mismatch> = runs().filter_map(|ran| self.checker.check(&ran.effect, ignores)).collect();
         if !own.is_empty() {
             return own;
         }
 
-        let later = |ran: &Ran| {
-            let mismatch = self.checker.check(ran.with_next.as_ref()?, ignores)?;
-            Some(Mismatch { lead: "together with the next order: ", ..mismatch })
+        let later = |ran: &'a Ran| {
+            let mut mismatch = self.checker.check(ran.with_next.as_ref()?, ignores)?;
+            mismatch.lead = "together with the next order: ";
+            Some(mismatch)
         };
         runs().map(later).collect::<Option<_>>().unwrap_or_default()
     }
 
-    /// Their first line, with its values.
-    pub fn line(&self, runs: &[Ran]) -> Option<String> {
-        Some(self.mismatches(runs, &|column| self.ignores(column)).first()?.line(true))
+    /// True for keys beside a queue that no usual order changes. Timers write them, so more references seldom explain them.
+    fn is_rare_bookkeeping(&self, store: &Store) -> bool {
+        self.baseline.has_queue && store.area == Area::Keys && self.checker.stores().all(|it| it != store)
+    }
+
+    /// What these runs show, and no earlier case has confirmed. Values and amounts that vary are left out.
+    pub fn new_clauses(&self, runs: &[Ran]) -> BTreeSet<String> {
+        let mismatches =
+            self.mismatches(runs, &|column| self.ignores(column) || self.is_rare_bookkeeping(&column.store));
+        let clauses = mismatches.iter().flat_map(|mismatch| {
+            mismatch.differences.iter().map(|it| format!("{}{}", mismatch.lead, it.clause(false)))
+        });
+        clauses.filter(|clause| !self.confirmed.contains(clause)).collect()
+    }
+
+    pub fn save_recording(&self, cases: &[Tried]) -> Res<()> {
+        let Some(path) = std::env::var_os(RECORDING_VARIABLE) else { return Ok(()) };
+        let run = |tried: &Tried| Some((tried.case.to_string(), tried.runs.first()?.effect.source.clone()?));
+        let recording =
+            Recording { references: self.checker.sources(), cases: cases.iter().filter_map(run).collect() };
+        home::write(path.as_ref(), &serde_json::json!(recording).to_string())
     }
 
     /// Runs so many orders in a row without a fault. Returns false if that run is unfit to be a reference.
@@ -117,8 +143,9 @@ impl Runner<'_> {
                 break;
             };
 
-            let is_spent =
-                taken >= MORE_MIN && (self.checker.references(count) >= total || began.elapsed() > time);
+            let references = self.checker.references(count);
+            let is_spent = references >= 2 * total
+                || taken >= MORE_MIN && (references >= total || began.elapsed() > time);
             // A race in which an order has failed is also compared with single ones.
             if is_spent || !self.take_reference(count).await? || count > 1 && !self.take_reference(1).await? {
                 break;

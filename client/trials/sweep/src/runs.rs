@@ -12,7 +12,6 @@ use crate::proxy::Proxy;
 use crate::shell::{Exit, Shell};
 use crate::stage::{Fault, Stage};
 use crate::strays::Strays;
-use crate::trace::writes_to;
 use crate::workers::Worker;
 use crate::{Options, Subject};
 use plait_control::aim::{Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
@@ -65,6 +64,8 @@ pub(crate) struct Ran {
     pub with_next: Option<Effect>,
     /// True if its order came so late that its effect is mixed with that of other runs.
     pub is_mixed: bool,
+    /// True if its job was left in its queue, for the last count to judge.
+    pub is_deferred: bool,
     /// How often workers had started, if its order has been missing for all of `--wait-limit`.
     pub given_up_at: Option<u64>,
     pub differences: Vec<Difference>,
@@ -151,7 +152,7 @@ pub(crate) struct Runner<'a> {
     pub orders_made: u64,
 
     pub checker: Checker,
-    /// The differences that two runs have shown, and that more references have not explained.
+    /// The clauses that two runs have shown, and that more references have not explained.
     pub confirmed: BTreeSet<String>,
     /// The stores that `--accept` has just left out.
     pub ignored: BTreeSet<Store>,
@@ -159,8 +160,8 @@ pub(crate) struct Runner<'a> {
     pub start: Option<Start>,
     pub connections: BTreeSet<Seen>,
     watched_runs: usize,
-    /// True once a job has stayed in its queue for all of `--wait-limit`.
-    has_awaited_job: bool,
+    /// The queues in which a job has stayed for all of `--wait-limit`.
+    pub dead_ends: BTreeSet<Store>,
 }
 
 impl<'a> Runner<'a> {
@@ -219,7 +220,7 @@ impl<'a> Runner<'a> {
             start: None,
             connections: BTreeSet::new(),
             watched_runs: 0,
-            has_awaited_job: false,
+            dead_ends: BTreeSet::new(),
         })
     }
 
@@ -241,15 +242,6 @@ impl<'a> Runner<'a> {
     /// True if lost and doubled orders are found by their names.
     pub fn counts_orders(&self) -> bool {
         self.subject.orders.is_some() || !self.has_rules() && !self.baseline.usual.copies.is_empty()
-    }
-
-    /// The longest wait for a harm to pass.
-    pub fn patience(&self, damage: Damage) -> Duration {
-        if self.proved.contains(&damage) {
-            self.baseline.short_wait.min(self.options.wait_limit)
-        } else {
-            self.options.wait_limit
-        }
     }
 
     /// Reads the data, and returns the copies of all orders. `was_reset` is true just after `--before`.
@@ -294,7 +286,10 @@ impl<'a> Runner<'a> {
     /// Does what `--reset` and `--before` ask for.
     pub async fn prepare(&mut self, orders: &[u64]) -> Res<()> {
         if let Some(start) = &self.start {
-            self.gauge.reset(start, &self.naming).await?;
+            let is_alone = self.baseline.is_known()
+                && !self.baseline.works_later
+                && self.options.check_commands.is_empty();
+            self.gauge.reset(start, &self.naming, is_alone).await?;
             if self.subject.orders.is_some() {
                 self.count(&[], true).await?;
             } else {
@@ -316,27 +311,20 @@ impl<'a> Runner<'a> {
         Comparison { usual: &self.baseline.usual, checker: &self.checker, naming: &self.naming, ran }
     }
 
-    /// True if an order is still in a queue that it usually only passes through.
-    pub fn has_open_job(&self, ran: &Ran) -> bool {
-        let usual = &self.baseline.usual;
-        let is_queue = |store: &Store| {
-            !usual.named.contains(store)
-                && usual.writes.iter().any(|(write, _)| writes_to(write, store, &self.naming))
-        };
-        self.baseline.has_queue && ran.orders.iter().flat_map(|order| order.copies.keys()).any(is_queue)
-    }
-
     /// Reads what the run has sent and left so far, and compares that with the usual.
     pub async fn observe(&mut self, ran: &mut Ran, before: &Reading) -> Res<()> {
         let mut copies = self.count(&ran.requests, false).await?;
         ran.orders
             .iter_mut()
             .for_each(|order| order.copies = copies.remove(&order.number).unwrap_or_default());
+
+        let began = Instant::now();
         ran.effect = self.effect(&[ran], before, &self.gauge.now);
         ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
 
         ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
         let harm = self.comparison(ran).harm();
+        self.gauge.spent += began.elapsed();
 
         ran.lacks_work = harm.as_ref().is_some_and(|harm| harm.damage == Damage::Lost);
         ran.harm = harm.filter(|_| ran.is_quiet && (self.counts_orders() || !self.has_rules()));
@@ -395,22 +383,6 @@ impl<'a> Runner<'a> {
         Ok((ran, self.gauge.now.clone()))
     }
 
-    /// The time for which a harm of a case is given the chance to pass. No other case runs meanwhile, so that
-    /// a job which is delivered again meets no second failure.
-    fn time_to_pass(&self, ran: &Ran) -> Duration {
-        match ran.harm.as_ref().map(|harm| harm.damage) {
-            _ if !self.baseline.works_later => Duration::ZERO,
-            Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
-            None if self.has_open_job(ran) && !self.has_awaited_job => self.options.wait_limit,
-            None if self.baseline.has_queue
-                && (ran.lacks_work || !ran.differences.is_empty() && !self.has_rules()) =>
-            {
-                self.baseline.short_wait
-            }
-            _ => Duration::ZERO,
-        }
-    }
-
     /// The harm if `--settle` has stood still after its failure, has claimed success, and has left work that was ready.
     async fn stalled_settle(&mut self, ran: &mut Ran, before: &Reading) -> Res<Option<Harm>> {
         let is_hit = ran.hit().is_some_and(|hit| ran.requests[hit].at > ran.took);
@@ -464,10 +436,7 @@ impl<'a> Runner<'a> {
             ran.harm = crate::rubric::gave_up(&ran);
         }
 
-        let has_lasted = ran.waited() >= self.options.wait_limit;
-        self.has_awaited_job |= has_lasted && self.has_open_job(&ran);
-        ran.given_up_at = (has_lasted && ran.lacks_work).then(|| self.stage.starts());
-        self.proved.extend(ran.harm.iter().map(|harm| harm.damage).filter(|_| has_lasted));
+        self.end_wait(&mut ran);
         self.close(&ran).await.map(|_| Ok((ran, before)))
     }
 }

@@ -22,6 +22,14 @@ pub(crate) fn stored(requests: &[Request]) -> BTreeMap<u32, usize> {
     counts
 }
 
+/// The stores that a write names.
+pub(crate) fn targets(write: &Request, naming: &Naming) -> impl Iterator<Item = Store> {
+    write.targets.iter().map(|target| match write.service {
+        Service::Sql => Store { area: Area::Table, name: target.clone() },
+        Service::Cache => Store { area: Area::Keys, name: naming.key_shape(target) },
+    })
+}
+
 /// True if a request may have changed this store.
 pub(crate) fn writes_to(request: &Request, store: &Store, naming: &Naming) -> bool {
     let is_routine = request.change == Change::Opaque && request.targets.is_empty();

@@ -37,6 +37,11 @@ fn outside(runner: &Runner<'_>, window: Duration) -> Vec<String> {
             runner.connections.contains(&Seen::Forbidden),
             "other servers, because the system hides the sockets".to_owned(),
         ),
+        (
+            baseline.requests.iter().any(|it| it.client == Client::Other && it.commits)
+                && runner.naming.tells_clients_apart,
+            "the other servers of a process that the sweep has not started (--worker)".to_owned(),
+        ),
         (!runner.has_rules() && !runner.gauge.reads_files(), "the files, which were not read".to_owned()),
         (true, "faults of files, and two failures at once".to_owned()),
     ];
@@ -47,6 +52,7 @@ impl Unseen {
     pub async fn of(runner: &mut Runner<'_>) -> Res<Unseen> {
         let mut unseen = Unseen { outside: outside(runner, runner.window().await?), ..Unseen::default() };
         unseen.outside.extend(runner.subject.accepted.ignored().iter().map(|it| format!("{it} (ignored)")));
+        unseen.add_strays(runner);
         if runner.options.rubric.is_some() {
             return Ok(unseen);
         }
@@ -57,6 +63,18 @@ impl Unseen {
         unseen.add_workers(runner).await?;
         unseen.add_procedures(runner).await?;
         Ok(unseen)
+    }
+
+    fn add_strays(&mut self, runner: &Runner<'_>) {
+        let writes =
+            || runner.strays.seen.values().map(|(write, _)| write).filter(|it| !runner.is_left_out(it));
+        if let Some(write) = writes().next() {
+            self.doubts.push(format!(
+                "no case has failed {}, such as {}, which came late or only in some runs; let --before make the runs alike, or --settle wait longer",
+                counted(writes().count() as u64, "write"),
+                code(&write.shape)
+            ));
+        }
     }
 
     fn add_services(&mut self, runner: &Runner<'_>) {

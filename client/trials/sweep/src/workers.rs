@@ -117,8 +117,8 @@ impl Worker {
 
             let has_connected =
                 proxy.look().await?.connects.get(&self.shell.role) > Some(&self.connects.get());
-            let listening = listening();
-            if has_connected || self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening)) {
+            if has_connected || self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening(pid)))
+            {
                 return Ok(());
             }
         }

@@ -75,7 +75,11 @@ impl Comparison<'_> {
 
     fn columns(&self) -> BTreeSet<&Column> {
         let all = self.found.amounts.keys().chain(self.facts.ranges.keys()).map(|(column, _)| column);
-        all.filter(|column| !(self.ignores)(column) && !self.facts.clocks.contains(column)).collect()
+        all.filter(|column| self.is_compared(column)).collect()
+    }
+
+    fn is_compared(&self, column: &Column) -> bool {
+        !(self.ignores)(column) && !self.facts.clocks.contains(column)
     }
 
     /// The clause for an amount that is outside those of the references.
@@ -243,8 +247,9 @@ impl Comparison<'_> {
     }
 
     pub fn differences(&self) -> Vec<Difference> {
+        let unlike = self.found.unlike(&self.facts.example).into_iter();
         let (keys, columns): (Vec<&Column>, Vec<&Column>) =
-            self.columns().into_iter().partition(|it| it.name == WHICH_ROW);
+            unlike.filter(|it| self.is_compared(it)).partition(|it| it.name == WHICH_ROW);
         let mut differences: Vec<Difference> =
             columns.into_iter().filter_map(|column| self.column(column)).collect();
         for key in keys {
@@ -284,7 +289,8 @@ impl Comparison<'_> {
 
     /// The differences from a run that changes nothing.
     pub fn leftovers(&self) -> Vec<Difference> {
-        let columns = self.columns().into_iter().filter(|column| column.name != WHICH_ROW);
+        let changed: BTreeSet<&Column> = self.found.amounts.keys().map(|(column, _)| column).collect();
+        let columns = changed.into_iter().filter(|it| it.name != WHICH_ROW && self.is_compared(it));
         columns.filter_map(|column| self.leftover(column)).collect()
     }
 
@@ -304,10 +310,14 @@ impl Comparison<'_> {
     pub fn is_compensated(&self, store: &Store) -> bool {
         let extra_rows =
             self.amount(&store.rows(), Aspect::Sum) - self.facts.range(&store.rows(), Aspect::Sum).1;
+        if extra_rows <= 0 {
+            return false;
+        }
+
         self.columns().into_iter().filter(|it| it.store == *store && !it.name.is_empty()).any(|column| {
             let found = self.amount(column, Aspect::Sum);
             let usual = self.facts.constant(column, Aspect::Sum).filter(|it| *it != 0);
-            usual.is_some_and(|usual| extra_rows >= 2 * ONE && found == usual || extra_rows > 0 && found == 0)
+            usual.is_some_and(|usual| extra_rows >= 2 * ONE && found == usual || found == 0)
         })
     }
 }

@@ -1,7 +1,9 @@
 //! The *effect* of a run is all that it has changed, column by column.
 
+use super::recording::Run;
 use super::value::{Amount, Leaves, ONE, Value, amount, instant, shortened, signed};
 use plait_control::aim::plain;
+use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -13,7 +15,7 @@ pub(super) const ALL_STEPS: &str = "(all steps)";
 pub(super) const CLOCK_SLACK: i64 = 2;
 const TIME: &str = "<time>";
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Area {
     #[default]
     Table,
@@ -26,7 +28,7 @@ pub(crate) enum Area {
 }
 
 /// A table, or the keys, files or messages of one shape.
-#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Store {
     pub area: Area,
     pub name: String,
@@ -41,7 +43,7 @@ pub(crate) struct Column {
 
 pub(crate) type Row = BTreeMap<String, Value>;
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(crate) struct RowChange {
     pub store: Store,
     pub key: String,
@@ -73,10 +75,11 @@ pub(super) type Measure = (Column, Aspect);
 pub(super) type Bag = BTreeMap<Value, usize>;
 
 /// What is known of a run besides its changes.
-pub(crate) struct Setting<'a> {
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Setting {
     /// An order's name is this mark, its number and an `x`.
-    pub mark: &'a str,
-    pub orders: &'a [u64],
+    pub mark: String,
+    pub orders: Vec<u64>,
     pub acknowledged: usize,
     /// Its beginning and its end, in seconds since 1970.
     pub clock: (i64, i64),
@@ -86,6 +89,8 @@ pub(crate) struct Setting<'a> {
 pub(crate) struct Effect {
     pub orders: usize,
     pub acknowledged: usize,
+    /// What it was made from, if the sweep is recorded.
+    pub source: Option<Run>,
     pub(super) clock: (i64, i64),
     pub(super) amounts: BTreeMap<Measure, Amount>,
     pub(super) values: BTreeMap<Cell, Bag>,
@@ -121,7 +126,7 @@ impl fmt::Display for Column {
     }
 }
 
-impl Setting<'_> {
+impl Setting {
     fn is_now(&self, value: &Value) -> bool {
         let (began, ended) = self.clock;
         instant(value, began).is_some_and(|it| (began - CLOCK_SLACK..=ended + CLOCK_SLACK).contains(&it))
@@ -133,7 +138,7 @@ impl Setting<'_> {
         let mut masked = String::new();
         let mut copied = 0;
 
-        for (at, _) in lower.match_indices(self.mark) {
+        for (at, _) in lower.match_indices(&self.mark) {
             let Some((digits, _)) = lower[at + self.mark.len()..].split_once('x') else { break };
             let Ok(order) = digits.parse() else { continue };
             masked += &text[copied..at];
@@ -151,7 +156,7 @@ fn leaves(row: Option<&Row>) -> BTreeMap<(String, String), Value> {
 }
 
 struct Summing<'a> {
-    setting: &'a Setting<'a>,
+    setting: &'a Setting,
     effect: Effect,
     /// The sums of each column's steps upwards and downwards.
     ways: BTreeMap<Column, [Amount; 2]>,
@@ -240,8 +245,8 @@ impl Summing<'_> {
 }
 
 impl Effect {
-    pub fn of(changes: &[RowChange], setting: &Setting<'_>) -> Effect {
-        let Setting { orders, acknowledged, clock, .. } = *setting;
+    pub fn of(changes: &[RowChange], setting: &Setting) -> Effect {
+        let Setting { ref orders, acknowledged, clock, .. } = *setting;
         let effect = Effect { orders: orders.len(), acknowledged, clock, ..Effect::default() };
         let mut summing = Summing { setting, effect, ways: BTreeMap::new() };
 
@@ -262,7 +267,19 @@ impl Effect {
         self.values.get(cell).unwrap_or(&EMPTY)
     }
 
+    /// The columns in which two effects are not exactly the same.
+    pub(super) fn unlike<'a>(&'a self, other: &'a Effect) -> BTreeSet<&'a Column> {
+        let mut columns = BTreeSet::new();
+        for (one, other) in [(self, other), (other, self)] {
+            let amounts = one.amounts.iter().filter(|(measure, it)| other.amounts.get(measure) != Some(it));
+            let values = one.values.iter().filter(|(cell, it)| other.values.get(cell) != Some(it));
+            columns.extend(amounts.map(|(measure, _)| &measure.0).chain(values.map(|(cell, _)| &cell.0)));
+        }
+        columns
+    }
+
     pub fn stores(&self) -> BTreeSet<Store> {
-        self.amounts.keys().map(|(column, _)| column.store.clone()).collect()
+        let stores: BTreeSet<&Store> = self.amounts.keys().map(|(column, _)| &column.store).collect();
+        stores.into_iter().cloned().collect()
     }
 }

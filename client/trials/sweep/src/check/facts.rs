@@ -39,6 +39,8 @@ pub(super) struct Facts {
     /// The columns that keep their distance from the clock, as expiry times do. They have no other facts.
     pub clocks: BTreeSet<Column>,
     touched: BTreeSet<Column>,
+    /// One of the references. A column that is the same as there breaks no fact of its own.
+    pub example: Effect,
 }
 
 pub(super) fn is_empty(value: &Value) -> bool {
@@ -98,6 +100,7 @@ impl Facts {
             acknowledged_max: references.iter().map(|it| it.acknowledged).max().unwrap_or(0),
             stores: references.iter().map(|it| it.stores()).reduce(|a, b| &a & &b).unwrap_or_default(),
             touched: references.iter().flat_map(|it| it.touched.clone()).collect(),
+            example: references.first().copied().cloned().unwrap_or_default(),
             ..Facts::default()
         };
 

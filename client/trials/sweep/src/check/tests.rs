@@ -1,4 +1,6 @@
-//! The checker on recorded changes of a small shop, and its two laws.
+//! The checker on the changes of a small shop, and its two laws.
+
+mod recorded;
 
 use super::*;
 use crate::accepted::Accepted;
@@ -45,7 +47,10 @@ fn order(number: u64) -> String {
 
 fn effect(changes: &[RowChange], orders: &[u64], acknowledged: usize) -> Effect {
     let [began, ended] = [orders[0], orders[orders.len() - 1]].map(|order| NOW + 10 * order as i64);
-    Effect::of(changes, &Setting { mark: "m", orders, acknowledged, clock: (began, ended) })
+    Effect::of(
+        changes,
+        &Setting { mark: "m".into(), orders: orders.into(), acknowledged, clock: (began, ended) },
+    )
 }
 
 /// Gives a cell another name or another value.
@@ -114,7 +119,8 @@ fn each_kind_of_damage_has_its_line() {
     assert_eq!(checker.unexplained(), []);
 
     for (text, orders, acknowledged, line) in cases() {
-        let mismatch = checker.check(&effect(&recorded(&text), orders, acknowledged), &|_| false);
+        let found = effect(&recorded(&text), orders, acknowledged);
+        let mismatch = checker.check(&found, &|_| false);
         assert_eq!(mismatch.as_ref().map(|it| it.line(true)).unwrap_or_default(), line);
         assert!(mismatch.is_none_or(|it| !it.line(false).contains('\'')));
     }
@@ -140,7 +146,8 @@ fn no_name_type_or_sign_changes_a_verdict() {
         let checker = trained(spelling);
         assert_eq!(checker.unexplained(), [], "spelling {number}");
         for (text, orders, acknowledged, line) in cases() {
-            let mismatch = checker.check(&effect(&spelt(&text, spelling), orders, acknowledged), &|_| false);
+            let found = effect(&spelt(&text, spelling), orders, acknowledged);
+            let mismatch = checker.check(&found, &|_| false);
             assert_eq!(mismatch.is_none(), line.is_empty(), "spelling {number}: {line}");
         }
     }
@@ -203,10 +210,11 @@ fn a_count_in_one_of_several_columns_has_a_total() {
 #[test]
 fn an_accepted_line_hides_no_other_case() {
     let checker = trained(AS_IS);
-    let check = |(text, orders, acknowledged, _): (String, _, _, _)| {
-        checker.check(&effect(&recorded(&text), orders, acknowledged), &|_| false)
-    };
-    let mismatches: Vec<Mismatch> = cases().into_iter().filter_map(check).collect();
+    let effects: Vec<Effect> = cases()
+        .iter()
+        .map(|(text, orders, acknowledged, _)| effect(&recorded(text), orders, *acknowledged))
+        .collect();
+    let mismatches: Vec<Mismatch> = effects.iter().filter_map(|it| checker.check(it, &|_| false)).collect();
 
     for line in mismatches.iter().flat_map(|it| [it.line(true), it.line(false)]) {
         let accepted = Accepted::parse(format!("# a note\r\n {} \r\n", line.replace('\'', "’"))).unwrap();

@@ -49,6 +49,10 @@ pub(super) type Name = (u32, Vec<u8>);
 pub(super) type Keyspace = BTreeMap<Name, Rc<Key>>;
 
 impl Key {
+    pub fn has_expired(&self, now_ms: i64) -> bool {
+        (1..=now_ms).contains(&self.expires_ms)
+    }
+
     async fn read(cache: &mut Cache<'_>, (database, name): &Name) -> Res<Option<Key>> {
         let answer = cache.ask(*database, &[&b"EVAL"[..], READ.as_bytes(), b"1", name]).await?;
         Ok(<[Answer; 5]>::try_from(items(answer)).ok().map(|[digest, expires, dump, kind, elements]| Key {
@@ -150,7 +154,7 @@ pub(super) fn store((_, name): &Name, naming: &Naming) -> Store {
 pub(super) fn changes(old: &Keyspace, new: &Keyspace, now_ms: i64, naming: &Naming) -> Vec<RowChange> {
     let mut changes = Vec::new();
     for (name, old, new) in unshared(old, new) {
-        let old = old.filter(|key| new.is_some() || !(1..=now_ms).contains(&key.expires_ms));
+        let old = old.filter(|key| new.is_some() || !key.has_expired(now_ms));
         let [old, new] = [old, new].map(|key| key.map(|it| it.rows(name)).unwrap_or_default());
         changes.extend(row_changes(&store(name, naming), old, new));
     }

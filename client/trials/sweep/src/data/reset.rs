@@ -7,6 +7,7 @@ use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::operation::{Stored, Undo};
 use serde::{Deserialize, Serialize};
+use std::rc::Rc;
 use std::time::Instant;
 
 /// A worker may write while the data is reset.
@@ -143,8 +144,9 @@ impl Gauge<'_> {
 
     async fn reset_others(&mut self, start: &Reading, naming: &Naming) -> Res<()> {
         let kept = &self.background.stores;
-        for (name, old, _) in unshared(&start.keys, &self.now.keys) {
-            if !kept.contains(&keyspace::store(name, naming)) {
+        for (name, old, new) in unshared(&start.keys, &self.now.keys) {
+            let old = old.filter(|key| !key.has_expired(self.now.at_ms));
+            if old.or(new).is_some() && !kept.contains(&keyspace::store(name, naming)) {
                 self.cache.put(name, old.map(|key| (key.expires_ms, &key.dump[..]))).await?;
             }
         }
@@ -154,8 +156,17 @@ impl Gauge<'_> {
         restored.map_err(|error| Fail::file("reset the files in", mount, &error))
     }
 
-    /// Undoes the changes, and sees that none is left.
-    pub async fn reset(&mut self, start: &Start, naming: &Naming) -> Res<()> {
+    /// Takes the data to be that of the start. If it is not, the next run shows the difference.
+    fn assume(&mut self, start: &Reading, naming: &Naming) {
+        let mut now = Reading { at_ms: self.now.at_ms, ..start.clone() };
+        Rc::make_mut(&mut now.keys).retain(|_, key| !key.has_expired(now.at_ms));
+
+        now.changes_since(&self.now, naming).iter().for_each(|change| self.follow(change));
+        self.now = now;
+    }
+
+    /// Undoes the changes. It then sees that none is left, unless `is_alone` says that nobody else can have written.
+    pub async fn reset(&mut self, start: &Start, naming: &Naming, is_alone: bool) -> Res<()> {
         self.watched.extend(unshared(&start.data.tables, &self.now.tables).map(|(name, ..)| name.clone()));
 
         let mut why = String::new();
@@ -163,7 +174,15 @@ impl Gauge<'_> {
             let began = Instant::now();
             let tables = self.reset_tables(start).await;
             self.reset_others(&start.data, naming).await?;
+            let is_done =
+                is_alone && tables.is_ok() && !self.is_schema_changing && self.background.is_empty();
+            if is_done {
+                self.assume(&start.data, naming);
+            }
             self.spent += began.elapsed();
+            if is_done {
+                return Ok(());
+            }
 
             self.read(&[], naming).await?;
             let changes = self.now.changes_since(&start.data, naming);
