@@ -31,6 +31,9 @@ use plait_store::{
 };
 use std::sync::Arc;
 
+/// `plait up` writes to this table. It is not listed, because migration tools would want to drop it.
+const START_CHECK_TABLE: &str = "plait_ready";
+
 /// Builds a row from texts, numbers, booleans (YES or NO) and options of these.
 macro_rules! row {
     ($($cell:expr),* $(,)?) => { vec![$($crate::show::Shown::value($cell)),*] };
@@ -206,6 +209,7 @@ impl<'a> Catalogue<'a> {
             vars.sees(database, Some(name))
                 && self.schema.is_none_or(|only| only == database)
                 && self.table.is_none_or(|only| only == name)
+                && (database, name) != (&vars.home, START_CHECK_TABLE)
         };
         let mut tables: Vec<_> =
             tables.into_iter().filter(wanted).map(|info| Listed::of(info, vars)).collect();

@@ -5,6 +5,7 @@
 use crate::bind::tree::{Aggregate, From, Window};
 use crate::bind::{Binder, depth_of, refuse};
 use crate::expr::{ColumnId, Expr, Type};
+use crate::show::information_schema;
 use plait_store::{ColumnHead, Error, TableInfo, Value};
 use sqlparser::ast::{self, Ident};
 use sqlparser::tokenizer::Span;
@@ -93,6 +94,11 @@ impl Offer {
         }
     }
 
+    fn is_in(&self, database: &str) -> bool {
+        let is_schema = database.eq_ignore_ascii_case(information_schema::NAME);
+        self.database.as_deref() == Some(if is_schema { information_schema::NAME } else { database })
+    }
+
     pub fn position(&self, name: &str) -> Option<usize> {
         self.heads().iter().position(|head| same_name(&head.name, name))
     }
@@ -141,6 +147,22 @@ impl Names {
         }
     }
 
+    /// The label of a selected column. It is spelt as in the query, except in the views of MySQL 8's data dictionary.
+    pub fn label(&self, name: &[Ident]) -> String {
+        let written = &name[name.len() - 1].value;
+        let is_dictionary = |offer: &Offer| {
+            offer.is_in(information_schema::NAME) && information_schema::is_dictionary(offer.heads())
+        };
+        if !self.offers.iter().any(is_dictionary) {
+            return written.clone();
+        }
+
+        let parts: Vec<&str> = name.iter().map(|part| &*part.value).collect();
+        let place =
+            self.find(&parts, "").ok().flatten().filter(|(offer, _)| is_dictionary(&self.offers[*offer]));
+        place.map_or(written, |place| &self.head(place).name).clone()
+    }
+
     /// Finds a column by its name, which may have a table and a database before it.
     pub fn find(&self, name: &[&str], clause: &str) -> Result<Option<Place>, Error> {
         let (first, second) = match *name {
@@ -151,10 +173,8 @@ impl Names {
             }
             [.., table, column] if name.len() <= 3 => {
                 let database = (name.len() == 3).then(|| name[0]);
-                let fits = |offer: &Offer| {
-                    offer.alias == table
-                        && database.is_none_or(|name| offer.database.as_deref() == Some(name))
-                };
+                let fits =
+                    |offer: &Offer| offer.alias == table && database.is_none_or(|name| offer.is_in(name));
                 let offers = self.offers.iter().enumerate().filter(|(_, offer)| fits(offer));
                 let mut found = offers.filter_map(|(at, offer)| Some((at, offer.position(column)?)));
                 (found.next(), found.next())

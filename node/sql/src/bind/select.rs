@@ -234,9 +234,9 @@ impl Binder<'_, '_> {
             match item {
                 SelectItem::UnnamedExpr(tree) => {
                     let name = match bare(tree) {
-                        Ast::Identifier(name) => name.value.clone(),
+                        Ast::Identifier(name) => self.scope().names.label(std::slice::from_ref(name)),
                         Ast::CompoundIdentifier(name) if !name[0].value.starts_with('@') => {
-                            name[name.len() - 1].value.clone()
+                            self.scope().names.label(name)
                         }
                         Ast::Value(ast::ValueWithSpan {
                             value: ast::Value::SingleQuotedString(text) | ast::Value::DoubleQuotedString(text),

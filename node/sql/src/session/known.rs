@@ -81,6 +81,7 @@ pub static KNOWN: &[Known] = &[
     Known("group_concat_max_len", Range(4, u64::MAX), Is("1024")),
     Known("gtid_executed", Fixed, Is("")),
     Known("gtid_mode", Fixed, Is("OFF")),
+    Known("gtid_purged", Fixed, Is("")),
     Known("have_openssl", Fixed, Computed),
     Known("have_profiling", Fixed, Is("NO")),
     Known("have_query_cache", Fixed, Is("NO")),

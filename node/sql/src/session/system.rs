@@ -313,6 +313,13 @@ impl Vars {
     pub fn assign_global(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
         self.may_everywhere(Privilege::SUPER)?;
         let entry = known(name).ok_or_else(|| unknown(name))?;
+        // A default dump of MySQL 9 sets it.
+        if entry.0 == "gtid_purged" {
+            let message = "gtid_purged is ignored, because Plait has no binary log".to_owned();
+            self.warnings.push(Warning { level: "Warning", code: 1235, message });
+            return Ok(());
+        }
+
         let (before, mut after) = (self.fresh(), self.fresh());
         after.assign(name, value)?;
         if entry.0 == "long_query_time" {

@@ -268,6 +268,11 @@ pub fn heads(name: &str) -> Option<Vec<ColumnHead>> {
     Some(find(name)?.1.split(' ').map(head).collect())
 }
 
+/// True for the columns of a table that describes databases or their objects. Such a table names their catalog.
+pub fn is_dictionary(heads: &[ColumnHead]) -> bool {
+    heads.iter().take_while(|head| head.name != "GRANTEE").any(|head| head.name.contains("CATALOG"))
+}
+
 /// One of the schema's tables as a definition, for DESCRIBE.
 pub fn definition(name: &str) -> Result<TableDef, Error> {
     let column = |ColumnHead { name, kind, collation, .. }| Column {

@@ -67,9 +67,20 @@ pub fn columns(it: &mut Catalogue<'_>, Listed { database, name, info }: &Listed)
     rows
 }
 
+/// As in MySQL 8, an integer shows its width only if that has a meaning. Migration tools compare this text with their own.
+fn without_width(name: String) -> String {
+    let keeps_width = name == "tinyint(1)" || name.ends_with("zerofill");
+    match name.splitn(3, ['(', ')']).collect::<Vec<_>>()[..] {
+        [kind, _, rest] if (kind.ends_with("int") || kind == "year") && !keeps_width => {
+            format!("{kind}{rest}")
+        }
+        _ => name,
+    }
+}
+
 /// The nine cells that describe a type: from `DATA_TYPE` to the whole type.
 fn type_cells(column: &Column) -> Vec<Value> {
-    let (name, collation) = (type_of(column), collation_of(column));
+    let (name, collation) = (without_width(type_of(column)), collation_of(column));
     let (chars, bytes) = match column.kind {
         _ if matches!(column.form, Form::Json | Form::Geometry { .. }) => (None, None),
         ColumnType::Text { chars_max } if long(column.kind) || column.form == Form::Tiny => {
