@@ -36,6 +36,11 @@ fn settings_that_refuse_ordinary_clients_are_named(cluster: &Cluster) {
             setting,
         );
     }
+    for write in ["INSERT INTO audit.gone (u) VALUES (USER())", "DO 1; UPDATE mysql.plait_probe SET gone = 1"]
+    {
+        let set = format!("plait sql {beside_door} -e \"SET GLOBAL init_connect = '{write}'\"");
+        is_named_and_mended(cluster, &set, "impaired", "init_connect");
+    }
     let drop = "plait sql -e 'DROP DATABASE shop' && plait wait --for equal";
     is_named_and_mended(cluster, drop, "down", "'shop' does not exist");
 

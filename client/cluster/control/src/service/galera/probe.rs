@@ -10,6 +10,7 @@ use crate::health::{Attempt, Probe};
 use crate::real::sql::Session;
 use crate::slot::Slot;
 use plait_library::{Error, Value};
+use plait_wire::mysql::split::{self, Statement};
 use std::time::Duration;
 
 /// The probe counts in its server's row of this table. Backups and `plait risks` leave the schema `mysql` out.
@@ -18,6 +19,8 @@ const MAKE_TABLE: &str = "SET STATEMENT wsrep_OSU_method = TOI, enforce_storage_
 const MAKE_ROW: &str = "INSERT IGNORE INTO mysql.plait_probe VALUES (@@server_id, 0)";
 const COUNT: &str = "UPDATE mysql.plait_probe SET n = n + 1 WHERE node = @@server_id";
 const NO_SUCH_TABLE: u32 = 1146;
+/// The errors for a missing database, column, value and table.
+const MISSING: [u32; 4] = [1049, 1054, 1136, NO_SUCH_TABLE];
 const READ_ONLY_TRANSACTION: u32 = 1792;
 
 const SERVER: &str = "SELECT @@server_id, @@GLOBAL.init_connect, @@GLOBAL.max_connections LIMIT 1";
@@ -80,11 +83,34 @@ async fn refusal(ctx: &Context, session: &mut Session) -> Result<Option<Finding>
     }
 }
 
-/// Runs statements up to their first write, and returns the server's error.
-async fn error_of(session: &mut Session, statements: &str) -> Result<Option<String>, Error> {
+/// Runs statements up to their first write. If they have one, they are prepared, which checks their tables and columns.
+async fn rehearse(session: &mut Session, statements: &str) -> Result<(), Error> {
     session.run(b"SET tx_read_only = 1").await?;
-    let error = match session.run(statements.as_bytes()).await {
-        Ok(_) | Err(Error::Refused { code: READ_ONLY_TRANSACTION, .. }) => None,
+    match session.run(statements.as_bytes()).await {
+        Err(Error::Refused { code: READ_ONLY_TRANSACTION, .. }) => {}
+        done => return done.map(drop),
+    }
+
+    session.run(b"ROLLBACK AND NO CHAIN NO RELEASE; SET tx_read_only = 0").await?;
+    for Statement { bytes, .. } in split::all(statements.as_bytes()).unwrap_or_default() {
+        // The later statements may need what this one makes.
+        if bytes.to_ascii_uppercase().starts_with(b"CREATE") {
+            break;
+        }
+
+        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
+        match session.run(format!("PREPARE probe FROM CONVERT(X'{hex}' USING utf8mb4)").as_bytes()).await {
+            Err(Error::Refused { code, .. }) if !MISSING.contains(&code) => break,
+            prepared => drop(prepared?),
+        }
+    }
+    Ok(())
+}
+
+/// The error that the statements would get. They change nothing.
+async fn error_of(session: &mut Session, statements: &str) -> Result<Option<String>, Error> {
+    let error = match rehearse(session, statements).await {
+        Ok(()) => None,
         Err(Error::Refused { message, .. }) => Some(message),
         Err(lost) => return Err(lost),
     };
