@@ -38,6 +38,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: apt-get update -q && apt-get install -qy bzip2 fuse3 systemd
       - uses: mamba-org/setup-micromamba@v3
@@ -76,11 +77,16 @@ jobs:
     steps:
       - run: apt-get update -q && apt-get install -qy build-essential curl git
       - uses: actions/checkout@v6
+      # The checkout belongs to another user, and the build asks Git for its commit.
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: dtolnay/rust-toolchain@master
         with:
           toolchain: "1.95"
           components: llvm-tools
       - run: cargo build --release --locked
+      - name: The tag is the version
+        if: github.ref_type == 'tag'
+        run: test "$(./target/release/plait --version)" = "plait ${GITHUB_REF_NAME#v}"
       - run: ./client/programs/optimise
       - run: ./client/learn/play/site
       - run: ./client/programs/manual
@@ -93,9 +99,35 @@ jobs:
           name: packages-${{ runner.arch }}
           path: target/dist/
 
+  # Each image is built and run on its own architecture.
+  images:
+    needs: packages
+    strategy:
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/download-artifact@v7
+        with:
+          name: packages-${{ runner.arch }}
+          path: dist
+      - run: docker build --file Containerfile --tag plait dist
+      - name: The guide to Compose
+        working-directory: tests/examples/compose
+        env:
+          PLAIT_PASSWORD: only-for-this-job
+        run: docker compose up --wait && ./test.sh
+      - run: docker save --output "$RUNNER_ARCH.tar" plait
+      - uses: actions/upload-artifact@v6
+        with:
+          name: image-${{ runner.arch }}
+          path: ${{ runner.arch }}.tar
+
   publish:
     if: github.ref_type == 'tag'
-    needs: [newcomer, all, packages]
+    needs: [newcomer, all, packages, images]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: github-pages
@@ -113,14 +145,20 @@ jobs:
           pattern: packages-*
           merge-multiple: true
           path: dist
+      - uses: actions/download-artifact@v7
+        with:
+          pattern: image-*
+          merge-multiple: true
+          path: images
       - name: Container image
         run: |
           image="ghcr.io/${GITHUB_REPOSITORY,,}"
-          sudo apt-get update -q && sudo apt-get install -qy buildah qemu-user-static
-          buildah build --file Containerfile --platform linux/amd64,linux/arm64 --manifest plait dist
+          sudo apt-get update -q && sudo apt-get install -qy buildah
+          buildah manifest create plait
+          for archive in images/*.tar; do buildah manifest add plait "docker-archive:$archive"; done
           buildah login --username "$GITHUB_ACTOR" --password-stdin "$image" <<<"$GH_TOKEN"
-          buildah manifest push --all plait "docker://$image:$GITHUB_REF_NAME"
-          buildah manifest push --all plait "docker://$image:latest"
+          buildah manifest push --all --format v2s2 plait "docker://$image:$GITHUB_REF_NAME"
+          buildah manifest push --all --format v2s2 plait "docker://$image:latest"
           echo "The container image is \`$image:$GITHUB_REF_NAME\`. CHANGELOG.md lists the changes." >notes.md
       - name: Archives and Debian packages
         working-directory: dist

@@ -5,6 +5,8 @@
 //! all doors.
 //! To add a door, add a row here. If nodes serve the door, also add a file for it in `node/host/src/edge/`.
 
+use std::net::Ipv4Addr;
+
 /// Describes a door: a TCP port on which clients are served.
 #[derive(Debug)]
 pub struct Door {
@@ -87,6 +89,14 @@ pub static DOORS: [&Door; 8] = [&SQL_FRONT, &SQL, &CACHE_FRONT, &CACHE, &REPLICA
 /// The doors that each node opens.
 pub fn served() -> impl Iterator<Item = &'static Door> {
     DOORS.into_iter().filter(|door| matches!(door.kind, Kind::Served))
+}
+
+/// The addresses to bind, so that a port answers at this one and at 127.0.0.1.
+pub fn with_loopback(address: Ipv4Addr) -> Vec<Ipv4Addr> {
+    match address {
+        Ipv4Addr::LOCALHOST | Ipv4Addr::UNSPECIFIED => vec![address],
+        _ => vec![Ipv4Addr::LOCALHOST, address],
+    }
 }
 
 /// Builds a MySQL error packet to send instead of the greeting. It uses code 1047, which a node also returns

@@ -15,6 +15,9 @@ pub mod status;
 pub mod tls;
 pub mod tunnel;
 
+/// The encoded `FileDescriptorSet` of the services for clients.
+pub const DESCRIPTORS: &[u8] = include_bytes!("gen/descriptors.bin");
+
 // Our lints do not apply to generated code.
 #[allow(clippy::all)]
 pub mod admin {

@@ -43,6 +43,7 @@ mod rotate;
 mod roundtrip;
 mod scenarios;
 mod scripts;
+mod service;
 mod simulator;
 mod site;
 mod sizes;

@@ -446,6 +446,11 @@ impl Ctx {
         self.control().command(verb)
     }
 
+    /// The same command, for another cluster.
+    pub(crate) fn at(&self, place: Place) -> Ctx {
+        Ctx { place, data_dir: self.data_dir.clone(), ..*self }
+    }
+
     /// The context in which operations run for this command.
     pub fn control(&self) -> Context {
         let mut context = Context::new(self.place.clone(), self.data_dir.as_deref());

@@ -13,6 +13,7 @@ use plait_base::{ClusterId, Index, Slot};
 use plait_proto::doors::{self, Door};
 use plait_replica::{Limits, Reads};
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 use strsim::levenshtein;
@@ -49,6 +50,10 @@ pub struct Config {
     pub galera_compat: bool,
     /// 1 or 3.
     pub nodes: usize,
+    /// The doors at 127.0.0.1 that have a login also listen here.
+    pub listen_address: Ipv4Addr,
+    /// The name of this host for the clients that come there.
+    pub advertise_host: String,
     pub limits: Limits,
     pub host: Host,
     /// True for the forced recovery of a lost majority. Only `plait-node bootstrap` sets it.
@@ -324,6 +329,8 @@ impl Default for Config {
             reads: Reads::default(),
             galera_compat: false,
             nodes: 3,
+            listen_address: Ipv4Addr::LOCALHOST,
+            advertise_host: String::new(),
             limits: Limits::default(),
             host: Host::default(),
             bootstrap: false,
@@ -439,7 +446,9 @@ impl Config {
         for door in ["cache", "replica"].into_iter().filter(|_| !self.cache.auth) {
             let address = &self.listen.doors[door];
             let local = ["127.", "[::1]:", "localhost:"];
-            if !address.is_empty() && !local.iter().any(|start| address.starts_with(start)) {
+            let is_local =
+                self.listen_address.is_loopback() && local.iter().any(|it| address.starts_with(it));
+            if !address.is_empty() && !is_local {
                 let key = format!("listen.{door}");
                 return wrong(
                     &key,
@@ -464,6 +473,17 @@ impl Config {
             );
         }
         Ok(())
+    }
+
+    /// The addresses at which a door listens.
+    pub fn addresses(&self, door: &Door) -> Vec<String> {
+        let address = &self.listen.doors[door.name];
+        match address.strip_prefix("127.0.0.1:").filter(|_| door.name != doors::HTTP.name) {
+            Some(port) => {
+                doors::with_loopback(self.listen_address).iter().map(|ip| format!("{ip}:{port}")).collect()
+            }
+            None => vec![address.clone()],
+        }
     }
 
     /// The configuration with which the node runs: times are multiplied by the timing scale.

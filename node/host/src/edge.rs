@@ -16,6 +16,7 @@ pub mod login;
 mod messages;
 pub mod mysql;
 pub mod places;
+mod reflection;
 pub mod sentinel;
 mod status;
 mod translate;

@@ -100,8 +100,13 @@ impl<N: Net> Sockets<N> {
         };
         let mut clients = Vec::new();
         for door in doors::served().filter(|door| !config.listen.doors[door.name].is_empty()) {
-            let socket =
-                open(&config.listen.doors[door.name], door.name, host.connections_max[door.name]).await?;
+            let addresses = config.addresses(door);
+            let mut socket = open(&addresses[0], door.name, host.connections_max[door.name]).await?;
+            if let Some(at) = addresses.get(1) {
+                let unfit =
+                    |error| Exit::Environment(format!("can't listen at {at} (`listen_address`): {error}"));
+                socket.listen_also(at).await.map_err(unfit)?;
+            }
             clients.push((door.name, socket));
         }
         Ok(Sockets { peers: peers.for_known(host.greeting_timeout), admin, tunnel, clients })

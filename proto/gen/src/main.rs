@@ -17,6 +17,10 @@ const FILES: [&str; 5] = [
     "plait/peer/v1/peer.proto",
 ];
 
+/// The files that reflection describes.
+const FOR_CLIENTS: [&str; 3] =
+    ["plait/cache/v1/cache.proto", "plait/client/v1/client.proto", "plait/files/v1/files.proto"];
+
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let check = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
@@ -49,6 +53,11 @@ fn run(proto: &Path, check: bool) -> Result<usize, Box<dyn std::error::Error>> {
     let scratch = Scratch::new()?;
     let set = protox::compile(FILES, [proto.join("proto")])?;
     tonic_prost_build::configure().bytes(".").out_dir(&scratch.0).compile_fds(set)?;
+
+    let mut for_clients = protox::Compiler::new([proto.join("proto")])?;
+    for_clients.include_imports(true).include_source_info(true).open_files(FOR_CLIENTS)?;
+    std::fs::write(scratch.0.join("descriptors.bin"), for_clients.encode_file_descriptor_set())?;
+
     let ours = update(&scratch.0, &proto.join("src/gen"), check)?;
     drop(scratch);
 
@@ -85,15 +94,12 @@ fn update(generated: &Path, target: &Path, check: bool) -> std::io::Result<usize
     Ok(if check { differing } else { 0 })
 }
 
-fn read(directory: &Path) -> std::io::Result<Vec<(String, String)>> {
+fn read(directory: &Path) -> std::io::Result<Vec<(String, Vec<u8>)>> {
     let mut files = Vec::new();
     if directory.exists() {
         for entry in std::fs::read_dir(directory)? {
             let entry = entry?;
-            files.push((
-                entry.file_name().to_string_lossy().into_owned(),
-                std::fs::read_to_string(entry.path())?,
-            ));
+            files.push((entry.file_name().to_string_lossy().into_owned(), std::fs::read(entry.path())?));
         }
     }
     files.sort();

@@ -27,6 +27,18 @@ struct Typed {
     /// End the cluster when this process ends; if this command creates the cluster, its data is removed too
     #[arg(long, value_name = "PID")]
     owner: Option<u32>,
+    /// Stay until Ctrl-C or SIGTERM, and then stop the cluster
+    #[arg(long, env = "PLAIT_FOREGROUND", conflicts_with = "owner", value_parser = clap::builder::FalseyValueParser::new())]
+    foreground: bool,
+    /// Also serve other hosts at this IPv4 address, or at all with 0.0.0.0; needs a password in PLAIT_PASSWORD [env: PLAIT_LISTEN_ADDRESS]
+    #[arg(long, value_name = "IP", alias = "listen")]
+    listen_address: Option<String>,
+    /// Name by which those hosts reach this one [default: the listen address, or the host's name] [env: PLAIT_ADVERTISE_HOST]
+    #[arg(long, value_name = "HOST", alias = "advertise")]
+    advertise_host: Option<String>,
+    /// Load the .sql and .sql.gz files of this directory into a new cluster, in the order of their names
+    #[arg(long, value_name = "DIR", env = "PLAIT_INIT_DIR")]
+    init_dir: Option<String>,
     #[command(flatten)]
     real: RealArgs,
 }
@@ -61,10 +73,24 @@ impl RealArgs {
 
 impl FromArgMatches for UpArgs {
     fn from_arg_matches(matches: &ArgMatches) -> Result<UpArgs, clap::Error> {
-        let Typed { port_base, timing_scale, mut set, nodes, owner, real } =
-            Typed::from_arg_matches(matches)?;
+        let Typed {
+            port_base,
+            timing_scale,
+            mut set,
+            nodes,
+            owner,
+            foreground,
+            listen_address,
+            advertise_host,
+            init_dir,
+            real,
+        } = Typed::from_arg_matches(matches)?;
         set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
         set.extend(owner.map(|pid| format!("owner={pid}")));
+        set.extend(foreground.then(|| "foreground=".to_owned()));
+        set.extend(listen_address.map(|address| format!("listen_address={address}")));
+        set.extend(advertise_host.map(|host| format!("advertise_host={host}")));
+        set.extend(init_dir.map(|dir| format!("init_dir={dir}")));
         set.extend(real.settings());
         Ok(UpArgs { port_base, timing_scale, set })
     }

@@ -5,7 +5,7 @@ use plait_control::fail::Res;
 use serde_json::{Map, Value};
 
 pub fn run(ctx: &Ctx) -> Res<()> {
-    let variables = plait_control::ops::env::variables(&ctx.control())?;
+    let variables = plait_control::ops::env::advertised(&ctx.control())?;
     let document: Map<String, Value> =
         variables.iter().map(|(name, value)| ((*name).to_owned(), value.as_str().into())).collect();
     ctx.say.result(

@@ -194,25 +194,45 @@ fn first_line(statement: &[u8]) -> String {
     }
 }
 
-async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl Read + AsFd) -> Res<()> {
-    let mut progress = input.as_fd().try_clone_to_owned().ok().and_then(|fd| Progress::of(fd.into()));
+/// Hands each statement of a script to `run`, with the argument `is_decoded` of [`execute`].
+async fn each_statement(input: impl Read, mut run: impl AsyncFnMut(Statement, bool) -> Res<()>) -> Res<()> {
     let (mut input, mut splitter) = (input::Lines::new(BufReader::new(input)), Splitter::default());
     while let Some(line) = input.next()? {
         let mut statements = Vec::new();
         let split = splitter.line(line, &mut statements);
         for statement in statements {
-            show(ctx, slot, &[execute(ctx, &mut session, slot, statement, input.is_decoded()).await?]);
-            if let Some(progress) = &mut progress {
-                progress.advance(ctx, slot).await;
-            }
+            run(statement, input.is_decoded()).await?;
         }
         split.map_err(unclear)?;
     }
     if let Some(statement) = splitter.end().map_err(unclear)? {
-        let results = execute(ctx, &mut session, slot, statement, input.is_decoded()).await?;
-        show(ctx, slot, &[results]);
+        run(statement, input.is_decoded()).await?;
     }
     Ok(())
+}
+
+async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl Read + AsFd) -> Res<()> {
+    let mut progress = input.as_fd().try_clone_to_owned().ok().and_then(|fd| Progress::of(fd.into()));
+    each_statement(input, async |statement, is_decoded| {
+        show(ctx, slot, &[execute(ctx, &mut session, slot, statement, is_decoded).await?]);
+        if let Some(progress) = &mut progress {
+            progress.advance(ctx, slot).await;
+        }
+        Ok(())
+    })
+    .await
+}
+
+/// Runs a script on n1, and shows no result.
+pub(super) async fn load(ctx: &Ctx, input: impl Read) -> Res<()> {
+    let slot = Slot::ALL[0];
+    let mut session = open(ctx, &Cluster::load(&ctx.place)?, slot).await?;
+    each_statement(input, async |statement, is_decoded| {
+        let line = statement.line;
+        let done = execute(ctx, &mut session, slot, statement, is_decoded).await;
+        done.map(drop).map_err(|fail| Fail { what: format!("line {line}: {}", fail.what), ..fail })
+    })
+    .await
 }
 
 /// Each result with its warnings. The result of `SHOW WARNINGS` has none, as it lists those of the statement before it.

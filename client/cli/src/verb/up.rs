@@ -3,19 +3,32 @@
 use crate::cli::{Ctx, UpArgs};
 use crate::say;
 use plait_control::cluster::{Login, service_word};
+use plait_control::exposure::Exposure;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::up::{self, Up};
 use plait_control::ports::Block;
 use plait_control::slot::Slot;
 
 pub mod ready;
+mod service;
 
 pub use plait_control::ops::ready::LOG_LINES;
 
 pub async fn run(ctx: &Ctx, args: &UpArgs) -> Res<()> {
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
-    let options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
+    let mut options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
+    let [init_dir, foreground] = ["init_dir=", "foreground="].map(|key| {
+        let flag = options.set.extract_if(.., |flag| flag.starts_with(key)).last();
+        flag.map(|flag| flag[key.len()..].to_owned())
+    });
+
+    if let Some(dir) = init_dir.filter(|dir| !dir.is_empty()) {
+        Box::pin(service::initialise(ctx, &options, dir.as_ref())).await?;
+    }
+    if foreground.is_some() {
+        return Box::pin(service::in_foreground(ctx, &options)).await;
+    }
     show(ctx, up::up(&ctx.control(), &options, None).await?)
 }
 
@@ -36,6 +49,8 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
     let block = up.cluster.block();
     let Login { user, password, database } = &up.login;
     let name = &ctx.place.name;
+    let exposure = Exposure::of(&ctx.place);
+    let Exposure { address, host } = &exposure;
     let slots = up.cluster.slots();
     let each = |port: fn(Block, Slot) -> u16| slots.iter().map(|slot| port(block, *slot)).collect::<Vec<_>>();
     let document = serde_json::json!({
@@ -45,7 +60,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         "already_up": up.already,
         "data_dir": ctx.place.dir(),
         "port_base": up.cluster.base,
-        "sql": { "host": "127.0.0.1", "front_door": block.door(), "nodes": each(Block::sql),
+        "sql": { "host": host, "front_door": block.door(), "nodes": each(Block::sql),
                  "user": user, "password": password, "database": database },
         "admin_http": each(Block::http),
         "grpc": each(Block::grpc),
@@ -74,9 +89,14 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         let mut ports = block.table();
         ports.iter_mut().for_each(|row| row.truncate(2 + slots.len()));
         text.push_str(&say::table(&ports));
-        text.push_str(&format!(
-            "\n  all on 127.0.0.1; user {user}, password {password}, database {database}\n"
-        ));
+        // The output of a service goes to a log.
+        let password = if exposure.is_local() { password } else { "" };
+        text.push_str(&match exposure.is_local() {
+            true => format!("\n  all on 127.0.0.1; user {user}, password {password}, database {database}\n"),
+            false => format!(
+                "\n  on {address} as {host}, but /metrics on 127.0.0.1; user {user}, database {database}\n"
+            ),
+        });
         if !up.cluster.real().is_empty() {
             let programs = plait_control::real::programs(&up.cluster.real());
             text.push_str(&format!("  real    {programs}; gRPC and /metrics are about Plait's own nodes\n"));
@@ -94,7 +114,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         });
         text.push_str(&format!("  data    {}\n", ctx.place.dir().display()));
         text.push_str(&format!(
-            "  client  mariadb -h 127.0.0.1 -P {} -u {user} -p{password} {database}\n",
+            "  client  mariadb -h {host} -P {} -u {user} -p{password} {database}\n",
             block.door()
         ));
         if !up.view.faults.is_empty() {

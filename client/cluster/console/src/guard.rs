@@ -14,6 +14,7 @@ const OPEN: [&str; 2] = ["/", "/livez"];
 
 pub struct Guard {
     token: String,
+    advertised: String,
 }
 
 /// A parameter in the query of an address.
@@ -27,14 +28,14 @@ pub fn parameter(uri: &Uri, name: &str) -> Option<String> {
 const HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
 
 /// Any port is right, because a forward may have changed it.
-fn is_this_machine(host: &str) -> bool {
+fn is_this_machine(host: &str, advertised: &str) -> bool {
     let (name, port) = host.split_once(':').unwrap_or((host, "80"));
-    HOSTS.iter().any(|own| own.eq_ignore_ascii_case(name)) && port.parse::<u16>().is_ok()
+    HOSTS.iter().chain([&advertised]).any(|own| own.eq_ignore_ascii_case(name)) && port.parse::<u16>().is_ok()
 }
 
 impl Guard {
-    pub fn new(token: String) -> Guard {
-        Guard { token }
+    pub fn new(token: String, advertised: String) -> Guard {
+        Guard { token, advertised }
     }
 
     pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), (StatusCode, Fail)> {
@@ -46,8 +47,11 @@ impl Guard {
                     .next("open the address that `plait console` prints"),
             ))
         };
-        let Some(host) = text(HOST).filter(|host| is_this_machine(host)) else {
-            return refuse(StatusCode::FORBIDDEN, format!("its Host must be {}", HOSTS.join(" or ")));
+        let Some(host) = text(HOST).filter(|host| is_this_machine(host, &self.advertised)) else {
+            return refuse(
+                StatusCode::FORBIDDEN,
+                format!("its Host must be {}, or that of --advertise-host", HOSTS.join(" or ")),
+            );
         };
         if text(ORIGIN).is_some_and(|origin| origin.strip_prefix("http://") != Some(host)) {
             return refuse(StatusCode::FORBIDDEN, "it comes from a page of another origin".to_owned());
@@ -67,7 +71,7 @@ mod tests {
 
     #[test]
     fn a_request_needs_this_host_no_other_origin_and_the_token() {
-        let guard = Guard::new("secret".into());
+        let guard = Guard::new("secret".into(), "plait".into());
         let status = |uri: &str, headers: &[(&'static str, &str)]| {
             let mut map = HeaderMap::new();
             for (name, value) in headers {
@@ -93,7 +97,8 @@ mod tests {
             ),
             200
         );
-        for host in ["localhost.example.org", "localhost:80@example.org", "127.0.0.1:"] {
+        assert_eq!(status("/", &[("host", "plait:13300")]), 200);
+        for host in ["plait.example.org", "localhost.example.org", "localhost:80@example.org", "127.0.0.1:"] {
             assert_eq!(status("/", &[("host", host)]), 403, "{host}");
         }
         for uri in ["/api/past", "/api/past?token=", "/api/past?token=secre", "/other"] {

@@ -21,10 +21,11 @@ mod stream;
 mod watch;
 
 use plait_control::context::Context;
+use plait_control::exposure::Exposure;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
 use plait_control::ops::console::make_token;
-use plait_control::ports::{Block, local};
+use plait_control::ports::Block;
 use plait_control::supervise::talk::Pids;
 use plait_words::writes;
 use std::io::Read;
@@ -44,10 +45,14 @@ struct Console {
 pub async fn serve(place: Place) -> Res<()> {
     let base = Pids::read(&place).view.map(|view| view.port_base);
     let port = Block::new(base.ok_or_else(|| plait_control::supervise::talk::down(&place))?)?.console();
-    let listener = tokio::net::TcpListener::bind(local(port)).await;
-    let listener =
-        listener.map_err(|e| Fail::unfit(format!("can't listen on port {port}"), e.to_string()))?;
-    let guard = guard::Guard::new(make_token(&place)?);
+    let exposure = Exposure::of(&place);
+    let mut listeners = Vec::new();
+    for address in exposure.addresses() {
+        let listener = tokio::net::TcpListener::bind((address, port)).await;
+        listeners
+            .push(listener.map_err(|e| Fail::unfit(format!("can't listen on port {port}"), e.to_string()))?);
+    }
+    let guard = guard::Guard::new(make_token(&place)?, exposure.host);
     // The commands on the page need `--data-dir` only if the user's shell would not find the cluster.
     let data_dir = (home::home(None).ok().as_ref() != Some(&place.home)).then(|| place.home.clone());
     let watch = Arc::new(Watch::new(Context::new(place, data_dir.as_deref())));
@@ -62,8 +67,14 @@ pub async fn serve(place: Place) -> Res<()> {
         while std::io::stdin().read(&mut [0; 64]).is_ok_and(|bytes| bytes > 0) {}
         ended.send(())
     });
+    let routes = routes::all(console);
+    let serve = async |listener| match listener {
+        Some(listener) => axum::serve(listener, routes.clone()).await,
+        None => Ok(()),
+    };
+    let all = async { tokio::try_join!(serve(listeners.pop()), serve(listeners.pop())).map(drop) };
     tokio::select! {
-        served = axum::serve(listener, routes::all(console)) => served.map_err(|e| Fail::unfit("the console has stopped", e.to_string())),
+        served = all => served.map_err(|e| Fail::unfit("the console has stopped", e.to_string())),
         () = watch.run() => Ok(()),
         _ = end => Ok(()),
     }

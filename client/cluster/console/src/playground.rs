@@ -60,7 +60,7 @@ pub trait Host: Default {
 }
 
 pub async fn serve<H: Host>(listener: TcpListener) -> std::io::Result<()> {
-    let guard = Arc::new(Guard::new(String::new()));
+    let guard = Arc::new(Guard::new(String::new(), "localhost".to_owned()));
     let (requests, mut waiting) = mpsc::channel::<(String, String, oneshot::Sender<String>)>(16);
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
         let mut host = H::default();

@@ -69,8 +69,9 @@ pub fn variable(key: &str) -> String {
 }
 
 /// Parses text as a TOML number or boolean, or else keeps it as a string.
-fn from_text(text: &str) -> toml::Value {
+fn from_text(key: &str, text: &str) -> toml::Value {
     match (text.parse::<i64>(), text.parse::<bool>()) {
+        _ if key == crate::exposure::ADVERTISE_HOST => text.into(),
         (Ok(n), _) => toml::Value::Integer(n),
         (_, Ok(truth)) => toml::Value::Boolean(truth),
         _ => toml::Value::String(text.to_owned()),
@@ -109,7 +110,7 @@ pub fn settings(
     for key in keys {
         let name = variable(&key.key);
         if let Some(text) = env(&name) {
-            found.insert(key.key.clone(), (from_text(&text), Origin::Env(name)));
+            found.insert(key.key.clone(), (from_text(&key.key, &text), Origin::Env(name)));
         }
     }
     for flag in flags {
@@ -122,11 +123,13 @@ pub fn settings(
         }
         // A password stays text, even if it looks like a number.
         let user = key.trim().starts_with(USERS);
-        let value = if user { toml::Value::String(text.to_owned()) } else { from_text(text.trim()) };
+        let value =
+            if user { toml::Value::String(text.to_owned()) } else { from_text(key.trim(), text.trim()) };
         found.insert(key.trim().to_owned(), (value, Origin::Flag));
     }
-    let settings: Vec<Setting> =
+    let mut settings: Vec<Setting> =
         found.into_iter().map(|(key, (value, origin))| Setting { key, value, origin }).collect();
+    crate::exposure::complete(&mut settings)?;
     mounts::check(&settings).map(|()| settings)
 }
 

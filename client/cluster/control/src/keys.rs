@@ -6,6 +6,7 @@
 //! certificate can be signed. To replace all keys, remove `keys/` and run `plait up`.
 //! `keys/sql/` has another authority, and the one certificate that all nodes show to the clients of SQL.
 
+use crate::exposure::Exposure;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::slot::Slot;
@@ -16,6 +17,8 @@ use rcgen::{
 use std::path::{Path, PathBuf};
 
 const SQL: &str = "sql";
+/// The file with the advertised host that the certificate names.
+const SQL_HOST: &str = "host";
 pub const SQL_CERT: &str = "server.pem";
 pub const SQL_KEY: &str = "server.key";
 
@@ -28,6 +31,23 @@ pub fn for_sql(place: &Place) -> [PathBuf; 2] {
 pub fn make(place: &Place) -> Res<()> {
     make_once(&place.keys(), || generate(&place.name))?;
     make_once(&place.keys().join(SQL), || generate_for_sql(&place.name, &[]))
+}
+
+/// Replaces the certificate for SQL and its authority, unless it names the advertised host.
+pub fn cover_advertised_host(place: &Place) -> Res<()> {
+    let exposure = Exposure::of(place);
+    let dir = place.keys().join(SQL);
+    let named = std::fs::read_to_string(dir.join(SQL_HOST)).unwrap_or_default();
+    if exposure.is_local() || named == exposure.host {
+        return Ok(());
+    }
+
+    home::remove_tree(&dir)?;
+    make_once(&dir, || {
+        let mut files = generate_for_sql(&place.name, std::slice::from_ref(&exposure.host))?;
+        files.push((SQL_HOST.to_owned(), exposure.host.clone()));
+        Ok(files)
+    })
 }
 
 fn make_once(dir: &Path, generate: impl Fn() -> Result<Vec<(String, String)>, Error>) -> Res<()> {

@@ -6,6 +6,7 @@
 pub mod account;
 pub mod checkout;
 pub mod cluster;
+pub mod exposure;
 pub mod health;
 mod keys;
 mod mounts;

@@ -15,6 +15,7 @@ pub mod fault;
 pub mod files;
 pub mod findings;
 pub mod hosts;
+pub mod init;
 pub mod mend;
 pub mod node;
 pub mod owner;

@@ -133,12 +133,13 @@ impl Cluster {
     }
 
     /// A new cluster with the settings of another one's file, whose nodes will get their data from a backup. The place of
-    /// the mounts is not taken over, because the other cluster may still use it.
+    /// the mounts is not taken over, because the other cluster may still use it. Nor is the address for other hosts.
     pub fn like(text: &str) -> Res<Cluster> {
         let id = Cluster::new(Cluster::parse(text)?.base)?.id;
         let mut document: toml_edit::DocumentMut = text.parse().expect("it was parsed a moment ago");
         document.remove(MOUNTS);
         document.get_mut("files").and_then(|files| files.as_table_like_mut()?.remove("directory"));
+        document.remove(crate::exposure::LISTEN_ADDRESS);
         document["id"] = toml_edit::value(id);
         Cluster::parse(&document.to_string())
     }

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod context;
 pub mod distribution;
 pub mod events;
+pub mod exposure;
 pub mod faults;
 pub mod home;
 pub mod http;

@@ -296,7 +296,7 @@ pub fn run(place: Place, birth: Birth) -> Res<()> {
 async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Birth) -> Res<()> {
     let cluster = Cluster::load(&place)?;
     let block = cluster.block();
-    let doors = door::bind(block)?;
+    let doors = door::bind(block, &crate::exposure::Exposure::of(&place).addresses())?;
     crate::ports::claims::record(&place);
     let socket = server::bind(&place).await?;
     let mut units = Units::default();

@@ -61,7 +61,8 @@ pub fn on(layout: &Layout, machine: Machine) -> BTreeMap<String, String> {
     let (site, login, slot, gateway) = (&layout.site, &layout.login, machine.node(), machine.gateway());
     let (sql, cache) = (layout.writer(slot), layout.cache(&doors::CACHE, slot));
     let cache_password = layout.cache_password.as_deref().map(in_url);
-    let cache_login = cache_password.as_ref().map_or_else(String::new, |password| format!(":{password}@"));
+    let cache_login =
+        cache_password.as_ref().map_or_else(String::new, |password| format!("default:{password}@"));
     let auth = cache_password.map_or_else(String::new, |password| format!("&auth={password}"));
     let proxy = format!("http://{USER}:{}@{}", site.password, layout.at(gateway, port::PROXY));
     let direct =

@@ -78,6 +78,8 @@ knobs! {
     "timing_scale" timing_scale: "factor for ticks and leases, for machines so busy that a tick may be late";
     "power" power: "offer power-off: lose what was not synced, as a power cut would";
     "log" log: "lines in the node's own log, like info or plait_host=debug";
+    "listen_address" listen_address: "IPv4 address at which the ports with a login also serve other hosts; 0.0.0.0 = all addresses";
+    "advertise_host" advertise_host: "name by which those hosts reach this one; empty = the listen address, or the host's name";
     "listen.peers" listen.peers: "address for the other nodes: unix:PATH, or https://HOST:PORT across machines";
     "listen.admin" listen.admin: "Unix socket for administration, like unix:PATH; empty = closed";
     "listen.tunnel" listen.tunnel: "HOST:PORT at which administrators and the other nodes' caches come in over TLS; empty = closed";

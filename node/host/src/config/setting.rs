@@ -107,6 +107,16 @@ impl Setting for String {
     }
 }
 
+impl Setting for std::net::Ipv4Addr {
+    const KIND: &'static str = "an IPv4 address";
+    fn show(&self) -> String {
+        self.to_string()
+    }
+    fn read(text: &str) -> Option<Self> {
+        text.parse().ok()
+    }
+}
+
 impl Setting for PathBuf {
     const KIND: &'static str = "a path";
     fn show(&self) -> String {

@@ -22,6 +22,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 pub struct Door<N: Net> {
     net: N,
     listener: N::Listener,
+    /// The same port at another address.
+    second: Option<N::Listener>,
     room: Arc<Semaphore>,
     silence_max: Duration,
     /// Time limit for a connection to authenticate ([`Place::is_known`]). `None` means no limit.
@@ -37,7 +39,12 @@ impl<N: Net> Door<N> {
     ) -> io::Result<Door<N>> {
         let listener = net.listen(at).await?;
         let room = Arc::new(Semaphore::new(connections_max));
-        Ok(Door { net, listener, room, silence_max, unknown_max: None })
+        Ok(Door { net, listener, second: None, room, silence_max, unknown_max: None })
+    }
+
+    pub async fn listen_also(&mut self, at: &str) -> io::Result<()> {
+        self.second = Some(self.net.listen(at).await?);
+        Ok(())
     }
 
     pub fn net(&self) -> &N {
@@ -62,7 +69,15 @@ impl<N: Net> Door<N> {
     /// Waits for the next connection, even if the connection limit is reached.
     pub async fn accept(&self) -> (N::Stream, SocketAddr) {
         loop {
-            match self.net.accept(&self.listener).await {
+            let accepted = match &self.second {
+                None => self.net.accept(&self.listener).await,
+                Some(second) => tokio::select! {
+                    biased;
+                    accepted = self.net.accept(&self.listener) => accepted,
+                    accepted = self.net.accept(second) => accepted,
+                },
+            };
+            match accepted {
                 Ok(accepted) => return accepted,
                 Err(error) => {
                     tracing::warn!(%error, "a connection could not be accepted");

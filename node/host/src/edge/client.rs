@@ -8,7 +8,7 @@ use super::accept::Door;
 use super::cache::api::CacheApi;
 use super::files::api::FilesApi;
 use super::login::Users;
-use super::{Shared, messages, translate};
+use super::{Shared, messages, reflection, translate};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::node;
@@ -57,6 +57,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         .add_service(admitted.named_layer(client))
         .add_service(admitted.named_layer(files))
         .add_service(admitted.named_layer(cache));
+    let routes = reflection::add(routes, Users::new(&sql.users));
     node::serve_routes(routes, door, tasks);
 }
 

@@ -3,7 +3,9 @@
 //! The primary is the Raft leader, as far as this node knows. So no two nodes of a majority can disagree, and
 //! a node that is cut off names no primary. There is one service, [`SERVICE`].
 //! This port shows only addresses and changes nothing, so it needs no password; many clients could not send
-//! one.
+//! one. But the clients that come through `listen_address` must log in, and are told the advertised host.
+
+mod login;
 
 use super::Shared;
 use super::accept::Door;
@@ -12,6 +14,7 @@ use super::places::Places;
 use crate::inbox::{Control, Doors};
 use crate::net::Net;
 use crate::task;
+use login::Login;
 use plait_base::Slot;
 use plait_proto::doors::ANNOUNCED_PRIMARY_FILE;
 use plait_replica::cache::args::{Args, is};
@@ -19,6 +22,7 @@ use plait_replica::cache::{Pipeline, glob};
 use plait_wire::resp::{Commands, Limits, Parser, Reply};
 use std::collections::BTreeSet;
 use std::io;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,7 +45,8 @@ const LIMITS: Limits = Limits { argument_bytes_max: 1024, arguments_max: LISTENS
 type Listens = BTreeSet<(bool, Vec<u8>)>;
 
 pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<()>) {
-    let sentinel = Arc::new(Sentinel {
+    let local = Arc::new(Sentinel {
+        outside: None,
         doors: shared.doors.clone(),
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
@@ -51,12 +56,21 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         listen: shared.config.listen.doors["sentinel"].clone(),
         answer_timeout: shared.config.host.answer_timeout,
     });
-    // Nobody logs in at this port, so at the limit a new connection replaces the oldest one.
+    let config = &shared.config;
+    let host = match config.advertise_host.as_str() {
+        "" => config.listen_address.to_string(),
+        host => host.to_owned(),
+    };
+    let outside = (config.listen_address != Ipv4Addr::LOCALHOST)
+        .then(|| Arc::new(Outside { host, login: Login::new(&config.cache.password) }));
+    let remote = Arc::new(Sentinel { outside, ..Sentinel::clone(&local) });
+
+    // A connection has no state worth keeping, so at the limit a new connection replaces the oldest one.
     let places = Places::shared(shared.config.host.connections_max["sentinel"]);
     task::spawn_in(tasks, async move {
         loop {
             let (stream, from) = door.accept().await;
-            let sentinel = Arc::clone(&sentinel);
+            let sentinel = Arc::clone(if from.ip().is_loopback() { &local } else { &remote });
             let session = sentinel.doors.session();
             let Some(place) = places.enter(session.0 as u32, session) else { continue };
             task::spawn(async move {
@@ -73,7 +87,15 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     });
 }
 
+/// What differs for the clients on other hosts.
+struct Outside {
+    host: String,
+    login: Login,
+}
+
+#[derive(Clone)]
 struct Sentinel {
+    outside: Option<Arc<Outside>>,
     doors: Doors,
     me: Slot,
     /// Each node's two cache addresses: `primaries` forwards to the primary, and `replicas` reads the local copy.
@@ -84,15 +106,17 @@ struct Sentinel {
     answer_timeout: Duration,
 }
 
-/// Divides an address into host and port.
-fn parts(address: &str) -> (&str, &str) {
-    address.rsplit_once(':').unwrap_or((address, "0"))
-}
-
 impl Sentinel {
+    /// Divides an address into host and port, as the client must use them.
+    fn parts<'a>(&'a self, address: &'a str) -> (&'a str, &'a str) {
+        let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
+        (self.outside.as_ref().map_or(host, |it| &it.host), port)
+    }
+
     async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S, id: u64) -> io::Result<()> {
         let (mut parser, mut buffer) = (Parser::default(), Vec::new());
         let (mut out, mut listens) = (Reply::default(), BTreeSet::new());
+        let mut awaited_login = self.outside.as_ref().map(|it| &it.login);
         let mut leaders = self.doors.leader();
         let mut last = *leaders.borrow_and_update();
         loop {
@@ -107,6 +131,14 @@ impl Sentinel {
                 if is(&args[0], "quit") {
                     return stream.write_all(b"+OK\r\n").await;
                 }
+                if let Some(login) = awaited_login
+                    && let Err(refusal) = login.admit(args).await
+                {
+                    out.error(refusal);
+                    continue;
+                }
+                awaited_login = None;
+
                 let leader = *leaders.borrow();
                 self.answer(args, id, leader, &mut listens, &mut out).await;
             }
@@ -127,7 +159,7 @@ impl Sentinel {
     }
 
     fn switched(&self, before: Slot, now: Slot, listens: &Listens, out: &mut Reply) {
-        let (old, new) = (parts(&self.primaries[before.at()]), parts(&self.primaries[now.at()]));
+        let (old, new) = (self.parts(&self.primaries[before.at()]), self.parts(&self.primaries[now.at()]));
         for (is_pattern, name) in listens {
             if *is_pattern && glob::matches(name, SWITCHED.as_bytes()) {
                 out.push(4);
@@ -197,7 +229,7 @@ impl Sentinel {
             b"get-master-addr-by-name" => match leader.filter(|_| named) {
                 Some(leader) => {
                     let address = self.address_of_primary(leader);
-                    let (host, port) = parts(&address);
+                    let (host, port) = self.parts(&address);
                     out.array(2);
                     out.bulk(host.as_bytes());
                     out.bulk(port.as_bytes());
@@ -249,7 +281,7 @@ impl Sentinel {
 
     /// Address of another node's Sentinel port. The nodes use consecutive port numbers for each door.
     fn neighbour(&self, slot: Slot) -> String {
-        let (host, port) = parts(&self.listen);
+        let (host, port) = self.parts(&self.listen);
         let own: u16 = port.parse().unwrap_or_default();
         format!("{host}:{}", own + u16::from(slot.get()) - u16::from(self.me.get()))
     }
@@ -263,8 +295,8 @@ impl Sentinel {
     }
 
     fn describe(&self, address: &str, flags: &str, slot: Slot, out: &mut Reply) {
-        let (host, port) = parts(address);
-        let name = if flags == "master" { SERVICE.to_owned() } else { address.to_owned() };
+        let (host, port) = self.parts(address);
+        let name = if flags == "master" { SERVICE.to_owned() } else { format!("{host}:{port}") };
         let id = id(slot);
         // Predis and Credis find these fields by their positions.
         let mut fields =
@@ -284,7 +316,8 @@ impl Sentinel {
     }
 
     fn info(&self, leader: Option<Slot>) -> String {
-        let address = leader.map_or("none", |leader| &self.primaries[leader.at()]);
+        let address = leader.map(|leader| self.parts(&self.primaries[leader.at()]));
+        let address = address.map_or("none".to_owned(), |(host, port)| format!("{host}:{port}"));
         let status = if leader.is_some() { "ok" } else { "odown" };
         format!(
             "# Server\r\nredis_version:{VERSION}\r\nredis_mode:sentinel\r\n\r\n# Sentinel\r\nsentinel_masters:1\r\n\

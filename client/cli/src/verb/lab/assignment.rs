@@ -20,7 +20,7 @@ use plait_wire::mysql::split;
 use serde_json::json;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 /// The longest time for one run of the program, and for its worker to catch up, at a timing scale of 1.
@@ -78,8 +78,20 @@ fn faults(assignment: &Assignment) -> Res<Vec<Failure>> {
     })
 }
 
+/// A machine without the interpreter is no fault of the student's.
+fn check_installed(program: &str) -> Res<()> {
+    let mut shell = Command::new("/bin/sh");
+    let found = shell.args(["-c", "command -v \"$0\"", program]).output().is_ok_and(|it| it.status.success());
+    if found || program.contains(['/', '=']) {
+        return Ok(());
+    }
+    Err(Fail::unfit("the solution can't be graded here", format!("{program} is not installed"))
+        .next("install it, or correct its name"))
+}
+
 fn solution(assignment: &Assignment, args: &GradeArgs) -> Res<String> {
-    if !args.command.is_empty() {
+    if let Some(program) = args.command.first() {
+        check_installed(program)?;
         return Ok(Vec::from_iter(args.command.iter().map(|word| quoted(word))).join(" "));
     }
 
@@ -89,6 +101,7 @@ fn solution(assignment: &Assignment, args: &GradeArgs) -> Res<String> {
             .next(format!("get the starter: plait lab start {lab}"))
             .next(format!("or name your program: plait lab grade {lab} -- COMMAND")));
     }
+    check_installed("python3")?;
     Ok(format!("python3 {}", quoted(&format!("./{file}"))))
 }
 

@@ -1,6 +1,7 @@
 //! The address of a cluster's console, and the token that it asks for.
 
 use crate::context::Context;
+use crate::exposure::Exposure;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::Block;
@@ -40,7 +41,8 @@ pub async fn address(ctx: &Context) -> Res<String> {
         let unit = talk::units(place).await?.into_iter().find(|unit| unit.role == Role::Console);
         match (unit, token(place)) {
             (Some(unit), Some(token)) if unit.ready => {
-                return Ok(format!("http://127.0.0.1:{}/?token={token}", block.console()));
+                let host = Exposure::of(place).host;
+                return Ok(format!("http://{host}:{}/?token={token}", block.console()));
             }
             (Some(unit), None) if unit.ready => {
                 let why = format!("{} is missing or was changed", place.console_token().display());

@@ -2,10 +2,12 @@
 
 use crate::cluster::{Cluster, Login};
 use crate::context::Context;
+use crate::exposure::Exposure;
 use crate::fail::Res;
-use crate::slot::Slot;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
-use plait_proto::doors;
+use plait_proto::doors::{self, Door};
+
+const LOCAL: &str = "127.0.0.1";
 
 /// Writes a user, a password or a database as a part of a URL.
 pub fn in_url(text: &str) -> PercentEncode<'_> {
@@ -13,35 +15,52 @@ pub fn in_url(text: &str) -> PercentEncode<'_> {
     utf8_percent_encode(text, RESERVED)
 }
 
+/// The variables for a program on this host.
 pub fn variables(ctx: &Context) -> Res<Vec<(&'static str, String)>> {
+    at(ctx, LOCAL)
+}
+
+/// The same with the advertised host, for each port that serves other hosts.
+pub fn advertised(ctx: &Context) -> Res<Vec<(&'static str, String)>> {
+    at(ctx, &Exposure::of(&ctx.place).host)
+}
+
+fn at(ctx: &Context, host: &str) -> Res<Vec<(&'static str, String)>> {
     let cluster = Cluster::load(&ctx.place)?;
     let block = cluster.block();
     let Login { user, password, database } = Login::told(&ctx.place)?;
-    let cache =
-        Login::of_cache(&ctx.place)?.map_or_else(String::new, |password| format!(":{}@", in_url(&password)));
-    let list = |port: &dyn Fn(Slot) -> u16| {
-        cluster.slots().iter().map(|slot| format!("127.0.0.1:{}", port(*slot))).collect::<Vec<_>>().join(",")
+    let cache = Login::of_cache(&ctx.place)?
+        .map_or_else(String::new, |password| format!("default:{}@", in_url(&password)));
+    let list = |door: &Door| {
+        let is_real = cluster.real().into_iter().any(|it| crate::real::doors(it).contains(&door.name));
+        let host = if is_real || door.name == doors::HTTP.name { LOCAL } else { host };
+        cluster
+            .slots()
+            .iter()
+            .map(|slot| format!("{host}:{}", block.port(door, *slot)))
+            .collect::<Vec<_>>()
+            .join(",")
     };
     let variables = [
         (
             "DATABASE_URL",
             format!(
-                "mysql://{}:{}@127.0.0.1:{}/{}",
+                "mysql://{}:{}@{host}:{}/{}",
                 in_url(&user),
                 in_url(&password),
                 block.door(),
                 in_url(&database)
             ),
         ),
-        ("REDIS_URL", format!("redis://{cache}127.0.0.1:{}/0", block.front(&doors::CACHE_FRONT))),
-        ("PLAIT_SQL", format!("127.0.0.1:{}", block.door())),
-        ("PLAIT_SQL_READER", format!("127.0.0.1:{}", block.reader())),
-        ("PLAIT_SQL_NODES", list(&|s| block.sql(s))),
-        ("PLAIT_CACHE_NODES", list(&|s| block.port(&doors::CACHE, s))),
-        ("PLAIT_REPLICA_NODES", list(&|s| block.port(&doors::REPLICA, s))),
-        ("PLAIT_SENTINEL_NODES", list(&|s| block.port(&doors::SENTINEL, s))),
-        ("PLAIT_GRPC_NODES", list(&|s| block.grpc(s))),
-        ("PLAIT_METRICS_NODES", list(&|s| block.http(s))),
+        ("REDIS_URL", format!("redis://{cache}{host}:{}/0", block.front(&doors::CACHE_FRONT))),
+        ("PLAIT_SQL", format!("{host}:{}", block.door())),
+        ("PLAIT_SQL_READER", format!("{host}:{}", block.reader())),
+        ("PLAIT_SQL_NODES", list(&doors::SQL)),
+        ("PLAIT_CACHE_NODES", list(&doors::CACHE)),
+        ("PLAIT_REPLICA_NODES", list(&doors::REPLICA)),
+        ("PLAIT_SENTINEL_NODES", list(&doors::SENTINEL)),
+        ("PLAIT_GRPC_NODES", list(&doors::GRPC)),
+        ("PLAIT_METRICS_NODES", list(&doors::HTTP)),
         // The directory that contains each node's mount of the shared files.
         ("PLAIT_FILES", ctx.place.mounts().display().to_string()),
         ("DB_USER", user),

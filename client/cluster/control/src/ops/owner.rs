@@ -7,9 +7,11 @@ use super::down;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
+use crate::operation::journal;
 use crate::process::mark::Mark;
 use crate::process::{self, Process};
 use crate::programs::sibling;
+use crate::supervise::talk::Pids;
 
 use serde::{Deserialize, Serialize};
 
@@ -55,6 +57,28 @@ pub(super) fn take_flag(flags: &mut Vec<String>) -> Res<Option<Process>> {
         Fail::usage(format!("{pid} can't own a cluster"), "no process with this id runs")
             .next("name the process of your tests, as in a shell: --owner $$")
     })
+}
+
+/// True for the cluster of `plait run` or of a grader.
+pub(super) fn is_private(place: &Place) -> bool {
+    Ownership::read(place).is_some_and(|it| it.removal == Removal::Home)
+}
+
+/// True if a living process other than this one owns the cluster.
+pub fn has_other(place: &Place) -> bool {
+    Ownership::read(place).is_some_and(|it| it.owner.alive() && it.owner != Process::myself())
+}
+
+/// Waits until the cluster has been stopped, and no operation is going to start it again.
+pub async fn await_down(place: &Place) -> Res<()> {
+    loop {
+        let is_busy = journal::is_busy(place);
+        let pids = Pids::read(place);
+        if !is_busy && !pids.supervisor.iter().chain(pids.nodes.values()).any(Process::alive) {
+            return home::remove(&Ownership::path(place));
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
 }
 
 /// Gives the cluster an owner, and returns the reaper. The cluster need not exist yet.

@@ -12,6 +12,7 @@ use super::upgrade::Formats;
 use super::{config, console, copies, down, ready, real, unit};
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
+use crate::exposure::{self, Exposure};
 use crate::fail::{Code, Fail, Res};
 use crate::health::{Probe, States};
 use crate::home::{self, FileSystem, Place};
@@ -72,14 +73,35 @@ pub async fn from_old_data(ctx: &Context, accepted: bool) -> Res<Option<Up>> {
 }
 
 /// Reads a variable of the environment. A lab's cluster takes only the timing scale from it, because the other
-/// variables describe the user's own cluster.
+/// variables describe the user's own cluster. A private cluster ignores those that let other hosts in.
 fn variable(place: &Place) -> impl Fn(&str) -> Option<String> {
     let is_lab = place.lab().exists();
+    let is_private = owner::is_private(place);
     move |name| {
         std::env::var(name)
             .ok()
+            .filter(|_| !(is_private && exposure::VARIABLES.contains(&name)))
             .filter(|value| !value.is_empty() && (!is_lab || name == "PLAIT_TIMING_SCALE"))
     }
+}
+
+/// The settings for this start. A cluster that runs keeps its addresses and its password.
+pub(super) fn settings(
+    place: &Place,
+    cluster: &mut Cluster,
+    flags: &[String],
+    is_running: bool,
+) -> Res<Vec<Setting>> {
+    let variable = variable(place);
+    if let Some(password) = variable(exposure::PASSWORD_VARIABLE).filter(|_| !is_running) {
+        exposure::set_password(cluster, &password);
+    }
+
+    let mut settings = cluster::settings(cluster, &cluster::keys()?, flags, &variable)?;
+    if is_running {
+        exposure::keep(&Exposure::of(place), &mut settings)?;
+    }
+    Ok(settings)
 }
 
 /// Starts the cluster. With `from`, it starts from the data of that node, and the others join with no data.
@@ -186,7 +208,6 @@ impl Up {
 async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut Mine) -> Res<Up> {
     let place = &ctx.place;
     let step = ctx.step("check", "checking the machine");
-    let known = cluster::keys()?;
     home::make_dir(&place.run())?;
     home::make_dir(&place.dir().join("logs"))?;
     // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
@@ -209,7 +230,8 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
-    let settings = cluster::settings(&cluster, &known, &flags, &variable(place))?;
+    let running = talk::view(place).await.ok().filter(|view| view.cluster == cluster.id && view.kept);
+    let settings = settings(place, &mut cluster, &flags, running.is_some())?;
     cluster.conflicts().iter().for_each(|conflict| ctx.note(conflict));
     cluster.keep_nodes(place, &settings)?;
     choice.apply(ctx, &mut cluster, &settings)?;
@@ -217,10 +239,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let login = Login::of(&settings);
     let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
 
-    if let Ok(view) = talk::view(place).await
-        && view.cluster == cluster.id
-        && view.kept
-    {
+    if let Some(view) = running {
         if let Some(slot) = from {
             talk::deed(place, &Ask::Start { slot, alone: true, refill: false }, talk::ANSWER_MAX).await?;
             let deadline = Instant::now() + ctx.patience(READY_MAX * scale + ready::loading(place));
@@ -242,11 +261,13 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         return Err(copies::mend_refusal(ctx, fail).await);
     }
     cluster.keep_users(&settings);
+    exposure::keep_cache_password(&mut cluster, &settings);
     let mut _reservation = choose_block(ctx, args, &mut cluster, fresh)?;
     keys::make(place)?;
     choice.keep_files(place)?;
     loop {
         write_configs(ctx, &cluster, &settings)?;
+        keys::cover_advertised_host(place)?;
         crate::real::plan::write(place, &cluster)?;
         if let Some(formats) = &formats {
             formats.upgrade(ctx, false).await?;

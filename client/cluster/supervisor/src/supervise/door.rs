@@ -73,13 +73,13 @@ struct Open {
 }
 
 /// Listens on all forwarding doors of the cluster.
-pub(super) fn bind(block: Block) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
+pub(super) fn bind(block: Block, addresses: &[Ipv4Addr]) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
         Kind::Served => None,
     });
-    let bind = |port: u16| {
-        let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, port))?;
+    let bind = |address: Ipv4Addr, port: u16| {
+        let listener = std::net::TcpListener::bind((address, port))?;
         listener.set_nonblocking(true)?;
         TcpListener::from_std(listener)
     };
@@ -87,7 +87,10 @@ pub(super) fn bind(block: Block) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
         .map(|passage| {
             let reader = std::ptr::eq(passage.to, &doors::SQL).then(|| block.reader());
             let ports = [block.front(passage.door)].into_iter().chain(reader);
-            let listeners = ports.map(|port| bind(port).map_err(|_| block.refusal(passage.door.title, port)));
+            let places = ports.flat_map(|port| addresses.iter().map(move |address| (*address, port)));
+            let listeners = places.map(|(address, port)| {
+                bind(address, port).map_err(|_| block.refusal(passage.door.title, port))
+            });
             Ok((passage, listeners.collect::<Res<_>>()?))
         })
         .collect()
