@@ -1,10 +1,12 @@
 //! The file of differences that the user has accepted, and of the data and faults that a sweep leaves out.
 
 use crate::Options;
+use crate::check::lines::normal;
 use crate::check::{Area, Column, Difference, FAILS, Mismatch, Store};
 use plait_control::aim::Failure;
 use plait_control::fail::{Fail, Res};
 use plait_control::{home, text};
+use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -23,11 +25,6 @@ pub(crate) struct Accepted {
 
 fn path(options: &Options) -> &Path {
     options.accepted.as_deref().unwrap_or(Path::new(ACCEPTED_FILE))
-}
-
-/// A line without the differences that typing or an editor makes.
-fn normal(line: &str) -> String {
-    line.replace(['−', '–'], "-").replace(['‘', '’'], "'").split_whitespace().collect()
 }
 
 /// A clause as release 0.3 words it, which does not tell the fields of a hash apart.
@@ -133,7 +130,7 @@ impl Accepted {
         self.leaves_out("files", &path.to_string_lossy())
     }
 
-    fn lines(&self) -> impl Iterator<Item = String> {
+    pub fn lines(&self) -> impl Iterator<Item = String> {
         self.text.split(['\r', '\n']).map(normal)
     }
 
@@ -142,16 +139,14 @@ impl Accepted {
     }
 
     pub fn allows(&self, mismatch: &Mismatch) -> bool {
-        let is_written = |line: &String| {
-            [true, false].iter().any(|has_values| *line == normal(&mismatch.line(*has_values)))
-        };
-        self.lines().any(|line| is_written(&line) || has_amounts(&line, mismatch))
+        let covered: BTreeSet<usize> = self.lines().flat_map(|line| mismatch.covered_by(&line)).collect();
+        covered.len() == mismatch.differences.len() || self.lines().any(|line| has_amounts(&line, mismatch))
     }
 }
 
 /// True for a line that only has amounts, as those of release 0.3, if it names each unusual one. It covers the values in rows whose number it names.
 fn has_amounts(line: &str, mismatch: &Mismatch) -> bool {
-    let rest = if mismatch.lead == FAILS { line.strip_prefix(&normal(FAILS)) } else { Some(line) };
+    let rest = if mismatch.lead.starts_with(FAILS) { line.strip_prefix(&normal(FAILS)) } else { Some(line) };
     let Some(rest) = rest.filter(|it| it.contains(",usually")) else { return false };
     let amounts = mismatch.amounts();
     let column =

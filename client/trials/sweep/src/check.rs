@@ -9,6 +9,7 @@
 mod compare;
 mod effect;
 mod facts;
+pub(crate) mod lines;
 pub(crate) mod recording;
 #[cfg(test)]
 mod tests;
@@ -21,6 +22,9 @@ use compare::Comparison;
 use facts::Facts;
 
 pub(crate) const FAILS: &str = "the command fails, and leaves ";
+pub(crate) const UNFINISHED: &str = "the command fails, and leaves unfinished rows, at most: ";
+/// New rows with more unusual values than this are only called unfinished.
+const LISTED_VALUES_MAX: usize = 5;
 
 /// Says whether a column is left out. One without a name stands for its store's rows.
 pub(crate) type Ignores<'a> = &'a dyn Fn(&Column) -> bool;
@@ -93,8 +97,12 @@ impl Checker {
             candidates.insert(0, single.leftovers());
         }
 
-        let differences = candidates.into_iter().min_by_key(Vec::len).filter(|it| !it.is_empty())?;
+        let mut differences = candidates.into_iter().min_by_key(Vec::len).filter(|it| !it.is_empty())?;
         let lead = match (found.acknowledged, found.orders) {
+            (0, _) if single.are_only_new_rows(&differences, LISTED_VALUES_MAX) => {
+                differences.retain(|it| it.column.name.is_empty());
+                UNFINISHED
+            }
             (0, _) => FAILS,
             (_, 1) => "",
             (1, _) => "one of two orders fails: ",

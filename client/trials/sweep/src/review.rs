@@ -2,7 +2,7 @@
 
 use crate::accepted::ignoring;
 use crate::cases::{Fate, Tried};
-use crate::check::{Area, Column, Store};
+use crate::check::{Area, Column, Mismatch, Store, lines};
 use crate::runs::{Ran, Runner};
 use crate::trace::writes_to;
 use crate::{finding, verdict};
@@ -89,7 +89,7 @@ fn suggestions(runner: &Runner<'_>, cases: &[Tried]) -> BTreeMap<Store, &'static
     stores.filter_map(|store| reason(&store).map(|why| (store, why))).chain(logs).collect()
 }
 
-impl Review<'_> {
+impl<'a> Review<'a> {
     fn add(&mut self, effect: String, is_accepted: bool, advice: &str, tried: Option<&Tried>) {
         let runner = self.runner;
         let case = tried.map(|tried| tried.case.to_string());
@@ -119,26 +119,43 @@ impl Review<'_> {
         true
     }
 
-    fn add_case(&mut self, tried: &Tried) {
+    /// Suggests the stores of a case that the user may leave out, and returns its other differences.
+    fn suggest_for(&mut self, tried: &'a Tried) -> Vec<Mismatch<'a>> {
+        let runner = self.runner;
+        let mismatches = runner.mismatches(&tried.runs, &|column| runner.ignores(column));
+        let open = mismatches.iter().filter(|it| !runner.subject.accepted.allows(it));
+
+        let mut is_suggested = false;
+        for difference in open.flat_map(|it| &it.differences) {
+            let seen = difference.clause(!runner.options.no_values);
+            is_suggested |= self.suggest(&difference.column.store, seen, Some(tried));
+        }
+
+        let ignores = |column: &Column| runner.ignores(column) || self.suggested.contains_key(&column.store);
+        if is_suggested { runner.mismatches(&tried.runs, &ignores) } else { mismatches }
+    }
+
+    fn add_cases(&mut self, cases: &'a [Tried]) {
         let runner = self.runner;
         let accepted = &runner.subject.accepted;
-        let has_values = !runner.options.no_values;
+        let judged = cases.iter().filter(|it| !it.runs.is_empty() && it.fate != Fate::NotReached);
+        let all: Vec<(&Tried, Vec<Mismatch>)> =
+            judged.map(|tried| (tried, self.suggest_for(tried))).collect();
 
-        for mismatch in runner.mismatches(&tried.runs, &|column| runner.ignores(column)) {
-            let mut is_suggested = false;
-            if !accepted.allows(&mismatch) {
-                for difference in &mismatch.differences {
-                    is_suggested |=
-                        self.suggest(&difference.column.store, difference.clause(has_values), Some(tried));
+        let unsteady: BTreeSet<&Column> = all.iter().flat_map(|(_, runs)| lines::unsteady(runs)).collect();
+        let shows_values = |column: &Column| !runner.options.no_values && !unsteady.contains(column);
+
+        for (is_accepted, known) in [(true, Vec::new()), (false, accepted.lines().collect())] {
+            let each = all.iter().flat_map(|(tried, runs)| runs.iter().map(|it| (*tried, it)));
+            let (cases, mismatches): (Vec<&Tried>, Vec<&Mismatch>) = each
+                .filter(|(tried, it)| tried.fate != Fate::Harmful && accepted.allows(it) == is_accepted)
+                .unzip();
+
+            for (line, places) in lines::summary(&mismatches, &known, shows_values) {
+                for tried in places.into_iter().map(|at| cases[at]) {
+                    let advice = if runner.has_open_job(&tried.runs[0]) { UNACKNOWLEDGED } else { "" };
+                    self.add(line.clone(), is_accepted, advice, Some(tried));
                 }
-            }
-
-            let ignores =
-                |column: &Column| runner.ignores(column) || self.suggested.contains_key(&column.store);
-            let rest = if is_suggested { runner.mismatches(&tried.runs, &ignores) } else { vec![mismatch] };
-            let advice = if runner.has_open_job(&tried.runs[0]) { UNACKNOWLEDGED } else { "" };
-            for mismatch in rest.iter().filter(|_| tried.fate != Fate::Harmful) {
-                self.add(mismatch.line(has_values), accepted.allows(mismatch), advice, Some(tried));
             }
         }
     }
@@ -167,11 +184,9 @@ fn is_written_once(runner: &Runner<'_>, store: &Store, cases: &[Tried]) -> bool 
     changes == [Change::Adds] && cases.iter().flat_map(|tried| &tried.runs).all(is_once)
 }
 
-fn review<'a>(runner: &'a Runner<'a>, cases: &[Tried]) -> Review<'a> {
+fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried]) -> Review<'a> {
     let mut review = Review { runner, suggested: suggestions(runner, cases), groups: Vec::new() };
-    for tried in cases.iter().filter(|it| !it.runs.is_empty() && it.fate != Fate::NotReached) {
-        review.add_case(tried);
-    }
+    review.add_cases(cases);
     review.groups.sort_by_key(|group| std::cmp::Reverse(group.cases.len()));
 
     for column in runner.checker.unexplained().iter().filter(|it| !runner.has_rules() && !runner.ignores(it))

@@ -294,6 +294,17 @@ impl Comparison<'_> {
         columns.filter_map(|column| self.leftover(column)).collect()
     }
 
+    /// True if these differences are only about rows that the run has added, with more than so many of their values.
+    pub fn are_only_new_rows(&self, differences: &[Difference], values: usize) -> bool {
+        let is_of_new_rows = |Difference { column, .. }: &Difference| {
+            let is_new =
+                [Role::Changed, Role::Removed].iter().all(|it| self.amount(column, Aspect::Count(*it)) == 0);
+            is_new && differences.iter().any(|it| it.column == column.store.rows())
+        };
+        differences.iter().filter(|it| !it.column.name.is_empty()).count() > values
+            && differences.iter().all(is_of_new_rows)
+    }
+
     /// Each clause that is true of the run's rows and sums.
     pub fn amounts(&self) -> Vec<(Column, String)> {
         let mut clauses = Vec::from_iter(self.successes().map(|clause| (Store::default().rows(), clause)));

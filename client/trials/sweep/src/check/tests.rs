@@ -223,6 +223,50 @@ fn an_accepted_line_hides_no_other_case() {
 }
 
 #[test]
+fn a_difference_that_comes_alone_has_one_line_and_a_pair_stays_together() {
+    let checker = trained(AS_IS);
+    let unpaid = order(7).replace("paid", "new");
+    let texts = [
+        unpaid.clone() + "charges | 1 | | id=1\n refunds | 1 | | id=1",
+        unpaid,
+        order(7) + "charges | 1 | | id=1",
+    ];
+    let effects = texts.map(|text| effect(&recorded(&text), &[7], 1));
+    let [all, status, charge] = effects.each_ref().map(|it| checker.check(it, &|_| false).unwrap());
+
+    let lines: Vec<String> =
+        lines::summary(&[&all, &status], &[], |_| true).into_iter().map(|it| it.0).collect();
+    assert_eq!(
+        lines,
+        ["sales.status: 'new', usually 'paid'", "charges +1, usually +0; refunds +1, usually +0"]
+    );
+
+    let accepted = Accepted::parse(lines.join("\n")).unwrap();
+    assert_eq!([all, status, charge].map(|it| accepted.allows(&it)), [true, true, false]);
+}
+
+#[test]
+fn unfinished_rows_share_a_line_that_hides_no_other_leftover() {
+    let cart = |value: &str| {
+        "abcdefghi".chars().fold("carts | 1 | |".to_owned(), |row, it| format!("{row} {it}={value}"))
+    };
+    let [item, sale, stock] = ["\n items | 1 | | n=1", "\n sales | 1 | | n=1", "\n stock | 1 | n=2 | n=1"];
+    let mut checker = Checker::default();
+    checker.add(effect(&recorded(&(cart("x") + item + sale + stock + "\n a|1||n=1 \n b|1||n=1")), &[1], 1));
+
+    let effects = ["", item, sale, stock].map(|rest| effect(&recorded(&(cart("NULL") + rest)), &[2], 0));
+    let mismatches = effects.each_ref().map(|it| checker.check(it, &|_| false).unwrap());
+    let line = format!("{UNFINISHED}carts +1; items +1");
+    assert_eq!(
+        lines::summary(&[&mismatches[0], &mismatches[1]], &[], |_| true),
+        [(line.clone(), [0, 1].into())]
+    );
+
+    let accepted = Accepted::parse(line).unwrap();
+    assert_eq!(mismatches.map(|it| accepted.allows(&it)), [true, true, false, false]);
+}
+
+#[test]
 fn a_line_leaves_out_only_what_it_names() {
     let column = Store { area: Area::Table, name: "sales".into() }.column("doc.tags[]");
     for (line, is_ignored) in [
