@@ -224,6 +224,10 @@ impl Replica {
         let Some(Asked { ticket, bytes }) = clients.asked.get_mut(&sent.client) else {
             return self.out.push(Output::Cache(sent));
         };
+        if matches!(sent.then, Then::Close(_)) {
+            // The session's next request needs a newer read index.
+            clients.reading.iter_mut().for_each(|reading| reading.clients.retain(|id| *id != sent.client));
+        }
         match bytes.is_empty() {
             true => *bytes = sent.bytes,
             false => bytes.extend(sent.bytes),
