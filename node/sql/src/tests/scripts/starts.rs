@@ -7,7 +7,8 @@
 //! - `fields> TABLE` requests a table's columns.
 //! - `= COLUMN | …` lists the result columns that the client needs.
 //!
-//! `tests/it/clients/record.py` recorded the statements. The expected columns come from MariaDB 10.11.
+//! `tests/it/clients/record.py` recorded the statements. The expected columns come from MariaDB 10.11, but those of
+//! `information_schema` are spelt as in MySQL 8.
 
 use crate::request::Request;
 use crate::tests::scripts::Node;
