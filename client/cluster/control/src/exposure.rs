@@ -12,6 +12,7 @@ use std::net::{Ipv4Addr, TcpListener};
 pub const PASSWORD_VARIABLE: &str = "PLAIT_PASSWORD";
 pub(crate) const VARIABLES: [&str; 3] = [PASSWORD_VARIABLE, "PLAIT_LISTEN_ADDRESS", "PLAIT_ADVERTISE_HOST"];
 const CACHE_PASSWORD: &str = "cache.password";
+const CACHE_TLS: &str = "cache.tls";
 const HOST_BYTES_MAX: usize = 253;
 
 fn text(settings: &[Setting], key: &str) -> Option<String> {
@@ -88,7 +89,7 @@ fn host(settings: &[Setting], address: Ipv4Addr) -> Res<String> {
         .next("for example: --advertise-host plait"))
 }
 
-/// Checks the settings, and adds the advertised host if they lack it.
+/// Checks the settings, and adds the defaults for other hosts: the advertised host, and TLS for the cache.
 pub(crate) fn complete(settings: &mut Vec<Setting>) -> Res<()> {
     let address = address(settings)?;
     if address == Ipv4Addr::LOCALHOST {
@@ -100,6 +101,9 @@ pub(crate) fn complete(settings: &mut Vec<Setting>) -> Res<()> {
     if text(settings, ADVERTISE_HOST).is_none() {
         settings.retain(|it| it.key != ADVERTISE_HOST);
         settings.push(setting(ADVERTISE_HOST, &host));
+    }
+    if settings.iter().all(|it| it.key != CACHE_TLS) {
+        settings.push(setting(CACHE_TLS, "true"));
     }
     Ok(())
 }
