@@ -143,10 +143,22 @@ impl World {
             && !self.plan.index_reads.contains(&slot.get())
     }
 
+    /// A node that is paused as a disk gets space again still has the old report when it resumes.
+    fn is_paused_since(&self, until_ms: u64, since_ns: u64) -> bool {
+        let mut pauses = self.plan.faults.iter().filter(|it| matches!(it.kind, FaultKind::Pause { .. }));
+        pauses.any(|pause| {
+            pause.at_ms * MS <= until_ms * MS + CALM_AFTER_NS
+                && since_ns <= pause.until_ms * MS + CALM_AFTER_NS
+        })
+    }
+
     fn causes_since(&self, since_ns: u64) -> Causes {
         let mut causes = Causes { fault: self.recovered_ns + CALM_AFTER_NS > since_ns, ..Causes::default() };
         for fault in &self.plan.faults {
-            if fault.at_ms * MS > self.now_ns || fault.until_ms * MS + CALM_AFTER_NS < since_ns {
+            let is_remembered = matches!(fault.kind, FaultKind::SmallDisk { .. })
+                && self.is_paused_since(fault.until_ms, since_ns);
+            let is_over = fault.until_ms * MS + CALM_AFTER_NS < since_ns && !is_remembered;
+            if fault.at_ms * MS > self.now_ns || is_over {
                 continue;
             }
 
