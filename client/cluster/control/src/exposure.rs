@@ -44,7 +44,7 @@ fn check_passwords(settings: &[Setting], address: Ipv4Addr) -> Res<()> {
     let lacks = |service: &str, key: &str| {
         refuse(&format!("other hosts could log in to {service} with the default password, or with none"))
             .next(format!("choose one for SQL and the cache: export {PASSWORD_VARIABLE}=PASSWORD"))
-            .next(format!("or for {service} alone: --set {key}=PASSWORD"))
+            .next(format!("for {service} alone: --set {key}=PASSWORD"))
     };
 
     let users = || settings.iter().filter(|it| it.key.starts_with(USERS));
