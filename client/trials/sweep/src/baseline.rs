@@ -345,13 +345,15 @@ impl Runner<'_> {
         }
 
         let has_cache_write = baseline.requests.iter().any(|it| it.service == Service::Cache && it.commits);
-        if let Some(keys) = self.checker.stores().find(|it| it.area == Area::Keys && !self.ignores(&it.rows()))
+        if let Some(keys) =
+            self.checker.stores().find(|it| it.area == Area::Keys && !self.ignores(&it.rows()))
             && doubts.is_empty()
             && !has_cache_write
             && !baseline.has_queue
             && self.options.settle.is_none()
         {
-            doubts.push(format!("each run changes the keys {}, past the proxies; {advice}", code(&keys.name)));
+            doubts
+                .push(format!("each run changes the keys {}, past the proxies; {advice}", code(&keys.name)));
         }
 
         self.baseline.doubts.extend(doubts);
