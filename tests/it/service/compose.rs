@@ -127,8 +127,11 @@ impl Compose {
         let sql = "mariadb -h plait -P 13306 -u plait -p\"$PLAIT_PASSWORD\" --ssl-ca ca.pem --ssl-verify-server-cert shop";
         self.prints(&format!("{sql} -e 'SELECT GROUP_CONCAT(buyer ORDER BY buyer) FROM orders'"), "ann,bob");
 
-        // The cache's proxy takes no TLS.
-        for address in ["$REDIS_URL", "${REDIS_URL/13307/13321} --tls --cacert ca.pem"] {
+        for address in [
+            "$REDIS_URL",
+            "$REDIS_URL --tls --cacert ca.pem",
+            "${REDIS_URL/13307/13321} --tls --cacert ca.pem",
+        ] {
             self.prints(
                 &format!("eval \"$({EXEC} plait env)\"; redis-cli -u {address} SMEMBERS buyers"),
                 "bob",

@@ -7,6 +7,7 @@ use crate::connection::{Answered, Connection};
 use crate::link::{Ending, Link, Step};
 use crate::request::{Kind, Outcome};
 use crate::shape::{self, is_among};
+use plait_proto::tls::TlsAcceptor;
 use plait_wire::resp::{Commands, Extent, Limits, Parser};
 use std::time::Duration;
 use subscriptions::Subscriptions;
@@ -248,7 +249,11 @@ impl Tap<'_> {
         self.link.send_to_client(&answer).await
     }
 
-    async fn serve(&mut self) -> Step<std::convert::Infallible> {
+    async fn serve(&mut self, tls: Option<TlsAcceptor>) -> Step<std::convert::Infallible> {
+        if let Some(acceptor) = &tls {
+            self.link.secure(acceptor).await?;
+        }
+
         loop {
             let (bytes, commands) = self.command().await?;
             let words = commands.arguments.iter().map(|(from, to)| &bytes[*from as usize..*to as usize]);
@@ -257,8 +262,13 @@ impl Tap<'_> {
     }
 }
 
-/// Carries a new connection to its end.
-pub async fn carry<'a>(connection: Connection<'a>, client: &'a mut TcpStream, node: TcpStream) -> Ending {
+/// Carries a new connection to its end. With `tls`, it begins with a handshake.
+pub async fn carry<'a>(
+    connection: Connection<'a>,
+    client: &'a mut TcpStream,
+    node: TcpStream,
+    tls: Option<TlsAcceptor>,
+) -> Ending {
     let (link, parser, extent) = (Link::new(client, node, Vec::new()), Parser::default(), Extent::default());
     let mut tap = Tap {
         link,
@@ -271,7 +281,7 @@ pub async fn carry<'a>(connection: Connection<'a>, client: &'a mut TcpStream, no
         subscriptions: Subscriptions::default(),
     };
 
-    let Err(ending) = tap.serve().await;
+    let Err(ending) = tap.serve(tls).await;
     if ending == Ending::Closed {
         tokio::time::sleep(CLOSE_AFTER).await;
     }

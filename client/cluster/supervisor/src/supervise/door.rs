@@ -51,6 +51,8 @@ const WAIT_MAX: Duration = Duration::from_secs(10);
 const WAITED_CHECKS: u32 = 5;
 /// So many of a client's first bytes are kept. They have the capabilities of its login.
 const LOGIN_BYTES: usize = 8;
+/// The first byte of a TLS connection. No command of Redis begins with it.
+const TLS_HANDSHAKE: u8 = 0x16;
 
 /// A door that forwards its connections to a node.
 #[derive(Clone, Copy)]
@@ -70,6 +72,8 @@ struct Open {
     ended: watch::Sender<[u64; 3]>,
     /// The timing scale of the nodes.
     scale: Cell<u32>,
+    /// True if a client may begin with a TLS handshake.
+    takes_tls: Cell<bool>,
 }
 
 /// Listens on all forwarding doors of the cluster.
@@ -98,8 +102,14 @@ pub(super) fn bind(block: Block, addresses: &[Ipv4Addr]) -> Res<Vec<(Passage, Ve
 
 pub(super) async fn run(supervisor: Supervisor, passage: Passage, listeners: Vec<TcpListener>) {
     let routes = watch::Sender::new(Routes::new(std::ptr::eq(passage.to, &doors::CACHE)));
-    let door =
-        Rc::new(Open { supervisor, passage, routes, ended: watch::Sender::new([0; 3]), scale: Cell::new(1) });
+    let door = Rc::new(Open {
+        supervisor,
+        passage,
+        routes,
+        ended: watch::Sender::new([0; 3]),
+        scale: Cell::new(1),
+        takes_tls: Cell::new(false),
+    });
     for slot in Slot::ALL {
         spawn_local(Rc::clone(&door).follow(slot));
     }
@@ -187,6 +197,10 @@ impl Open {
             let started = self.supervisor.read().units[slot].starts;
             if std::mem::replace(&mut starts, started) != started {
                 self.scale.set(crate::cluster::timing_scale(&self.supervisor.read().place, slot));
+                let tls =
+                    crate::cluster::started_with(&self.supervisor.read().place, slot, &["cache", "tls"]);
+                let is_own_cache = self.service() == plait_aim::Service::Cache && self.real().is_none();
+                self.takes_tls.set(is_own_cache && tls.as_deref() == Some("true"));
             }
             if self.routes.borrow().matters(slot) && !self.is_early() {
                 let (check, scale) =
@@ -223,16 +237,19 @@ impl Open {
     /// Finds a node for a client and forwards its bytes. If no node takes the client in time, refuses it.
     async fn carry(&self, mut client: TcpStream) {
         let _ = client.set_nodelay(true);
+        let is_tls = self.takes_tls.get() && begins_handshake(&client).await;
+
         let patience = WAIT_MAX.max(READY_MAX * WAITED_CHECKS * self.scale.get());
         let mut deadline = Instant::now() + patience;
-        let mut relay = Relay::new(Vec::new(), plait_wire::resp::only_sets_up, self.scale.get());
+        let mut relay =
+            (!is_tls).then(|| Relay::new(Vec::new(), plait_wire::resp::only_sets_up, self.scale.get()));
         let mut closings = self.supervisor.aims.closings(self.service());
         while let Some((slot, ended)) = self.choose(deadline).await.map(|main| self.beside_race(main)) {
             self.update(|routes| routes.connections[slot.at()] += 1);
             let carried = tokio::select! {
                 biased;
                 _ = closings.changed() => Ok(Carried::Left),
-                carried = self.forward(&mut client, &mut relay, (slot, ended), deadline) => carried,
+                carried = self.forward(&mut client, relay.as_mut(), (slot, ended), deadline) => carried,
             };
             self.update(|routes| routes.connections[slot.at()] -= 1);
             match carried {
@@ -271,10 +288,11 @@ impl Open {
     }
 
     /// Copies bytes in both directions until the connection ends, or until the client must try another node.
+    /// A connection that begins with TLS has no `relay`, because its session can't move to another node.
     async fn forward(
         &self,
         client: &mut TcpStream,
-        relay: &mut Relay,
+        relay: Option<&mut Relay>,
         (slot, ended): (Slot, u64),
         deadline: Instant,
     ) -> std::io::Result<Carried> {
@@ -288,7 +306,8 @@ impl Open {
         let _ = node.set_nodelay(true);
         let mut counts = self.ended.subscribe();
         let is_ended = async { drop(counts.wait_for(|counts| counts[slot.at()] != ended).await) };
-        if std::ptr::eq(to, &doors::CACHE) && !self.is_tapped() {
+        let is_tls = relay.is_none();
+        if let Some(relay) = relay.filter(|_| std::ptr::eq(to, &doors::CACHE) && !self.is_tapped()) {
             return relay.carry(client, node, is_ended, deadline).await;
         }
         // In SQL the node speaks first. Until then the client can go to another one.
@@ -311,7 +330,7 @@ impl Open {
                 };
                 begun = Some(wanted);
             }
-            Box::pin(self.tap(client, node, slot, begun)).await
+            Box::pin(self.tap(client, node, slot, begun, is_tls)).await
         };
         tokio::select! {
             biased;
@@ -365,6 +384,12 @@ impl Open {
             () = self.hidden_from_aim(&login) => Ok(None),
         }
     }
+}
+
+/// Waits for a client's first byte, and leaves it unread.
+async fn begins_handshake(client: &TcpStream) -> bool {
+    let mut first = [0];
+    client.peek(&mut first).await.is_ok() && first == [TLS_HANDSHAKE]
 }
 
 /// Copies bytes until the sender has closed its side, or until `intercept` takes some that have come.

@@ -69,6 +69,7 @@ impl Open {
         node: TcpStream,
         slot: Slot,
         begun: Option<Begun>,
+        is_tls: bool,
     ) -> std::io::Result<Carried> {
         let supervisor = &self.supervisor;
         let connection = Connection::new(
@@ -79,7 +80,10 @@ impl Open {
 
         let ending = match self.service() {
             Service::Sql => plait_aim::sql::carry(connection, client, node, begun, self.acceptor(slot)).await,
-            Service::Cache => plait_aim::cache::carry(connection, client, node).await,
+            Service::Cache => {
+                let tls = if is_tls { self.acceptor(slot) } else { None };
+                plait_aim::cache::carry(connection, client, node, tls).await
+            }
         };
         Ok(if ending == Ending::NodeLeft { Carried::Closed } else { Carried::Left })
     }
