@@ -1,6 +1,7 @@
 //! `plait lab` leads through a lab: question, prediction, steps, checks, result.
 
 mod assignment;
+mod rehearsal;
 
 use crate::cli::Ctx;
 use crate::say::{self, print_line};
@@ -8,7 +9,7 @@ use clap::{Args, Subcommand};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::console;
 use plait_control::text::quoted;
-use plait_labs::{Ran, Record, Shown, Sitting, letter, markup};
+use plait_labs::{Homework, Ran, Record, Shown, Sitting, letter, markup};
 use serde_json::json;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -65,6 +66,8 @@ pub enum LabVerb {
     Check,
     /// Grade your program for an assignment, on a private cluster: exit code 0 if it passes, 1 if not
     Grade(assignment::GradeArgs),
+    /// Run your program for an assignment once, without faults, and show its output and the tables
+    Run(assignment::Program),
     /// Give the next hint
     Hint,
     /// Do all steps, on a fresh cluster
@@ -110,6 +113,7 @@ async fn start(ctx: &Ctx, name: Option<String>, labs: Option<&Path>, is_real: bo
             return Err(Fail::usage(format!("{} has no real services", found.id), "it is an assignment")
                 .next("leave out --real"));
         }
+        Homework::open(&ctx.control(), name, labs)?;
         return assignment::start(ctx, &found, name);
     }
 
@@ -123,6 +127,12 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
     let control = ctx.control();
     let current = || Sitting::current(&control);
     let labs = labs.filter(|dir| !dir.as_os_str().is_empty());
+    if let Some(homework) = Homework::current(&control)
+        && let Some(code) = assignment::go_on(ctx, homework, &verb).await?
+    {
+        return Ok(code);
+    }
+
     match verb {
         LabVerb::Ls => ls(ctx, labs.as_deref())?,
         LabVerb::Start { lab } => start(ctx, lab, labs.as_deref(), false).await?,
@@ -145,19 +155,16 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
             return Ok(if record.passed { ExitCode::SUCCESS } else { ExitCode::from(Code::Invalid as u8) });
         }
         LabVerb::Grade(args) => return assignment::grade(ctx, &args, labs.as_deref()).await,
+        LabVerb::Run(program) => return rehearsal::run(ctx, &program, labs.as_deref()).await,
         LabVerb::Hint => {
             let mut sitting = current()?;
             sitting.hint()?;
-            let (given, all) = (sitting.hints_given(), sitting.lab.hints().len());
-            ctx.say.result("lab-hint", json!({ "hints": given, "left": all - given.len() }), || {
-                let hints = given
-                    .iter()
-                    .zip(1..)
-                    .map(|(hint, n)| say::wrap(&format!("Hint {n} of {all}: {hint}"), width()) + "\n");
-                hints
-                    .chain((given.len() == all).then(|| "To see the solution: plait lab solve".into()))
-                    .collect()
-            });
+            show_hints(
+                ctx,
+                sitting.hints_given(),
+                sitting.lab.hints().len(),
+                "To see the solution: plait lab solve",
+            );
         }
         LabVerb::Solve { mistake } => {
             let is_json = ctx.say.json;
@@ -173,15 +180,28 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
             });
         }
         LabVerb::Reset => {
+            let was_assignment = Homework::close(&control);
             let ended = Sitting::reset(&control).await?;
             ctx.say.result("lab-reset", json!({ "ended": ended }), || match ended {
                 true => format!("{} The lab has ended, and its cluster is removed.", ctx.say.tick()),
+                false if was_assignment => "The assignment is closed. Your program stays.".into(),
                 false => "No lab was under way.".into(),
             });
         }
         LabVerb::Export { file } => export(ctx, &file).await?,
     }
     Ok(ExitCode::SUCCESS)
+}
+
+/// `ending` follows the last of `all` hints.
+fn show_hints(ctx: &Ctx, given: &[String], all: usize, ending: &str) {
+    ctx.say.result("lab-hint", json!({ "hints": given, "left": all - given.len() }), || {
+        let hints = given
+            .iter()
+            .zip(1..)
+            .map(|(hint, n)| say::wrap(&format!("Hint {n} of {all}: {hint}"), width()) + "\n");
+        hints.chain((given.len() == all).then(|| ending.to_owned())).collect()
+    });
 }
 
 fn ls(ctx: &Ctx, more: Option<&Path>) -> Res<()> {

@@ -1,6 +1,6 @@
 //! `plait run` gives one command a private cluster.
 
-mod signals;
+pub(super) mod signals;
 
 use crate::cli::{Ctx, RealArgs};
 use plait_control::context::Context;
@@ -40,7 +40,7 @@ pub struct RunArgs {
 }
 
 /// The command with the cluster's variables.
-fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<Command> {
+pub(super) fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<Command> {
     let (place, plait) = (&ctx.place, sibling("plait")?);
     let inherited = std::env::var_os("PATH").unwrap_or_default();
     let path = std::env::join_paths(std::env::split_paths(&inherited).chain(plait.parent().map(Into::into)));

@@ -55,6 +55,9 @@ pub struct SweepArgs {
     /// Also let the reads at $PLAIT_SQL_READER lag behind a commit
     #[arg(long)]
     stale_reads: bool,
+    /// Also let a commit land after its connection is lost and the retry has begun
+    #[arg(long)]
+    late_commits: bool,
     /// Also let a failover of the cache lose acknowledged writes
     #[arg(long)]
     lost_writes: bool,
@@ -182,6 +185,7 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         cases: args.case,
         all: args.all,
         autocommit_conflicts: args.autocommit_conflicts,
+        late_commits: args.late_commits,
         stale_reads: args.stale_reads,
         lost_writes: args.lost_writes,
         accept: args.accept,

@@ -1,7 +1,7 @@
 //! One tapped connection. It makes the failures that are the same in both protocols.
 
 use crate::link::{Ending, Link, Step};
-use crate::recorder::Place;
+use crate::recorder::{Order, Place};
 use crate::request::{Change, Client, Failure, Kind, Outcome, Request, Service};
 use crate::taps::{Fired, LATE_BY, Taps};
 use std::pin::Pin;
@@ -142,6 +142,16 @@ impl<'a> Connection<'a> {
         }
     }
 
+    /// Lets a late commit land before this request, if that writes or locks.
+    async fn await_late_commit(&self, request: &Request) {
+        let is_pending = || self.taps.in_sweep(|sweep| sweep.late_commit).flatten().is_some();
+        let may_wait = matches!(request.kind, Kind::Lock | Kind::LockingRead | Kind::Write);
+        if request.service == Service::Sql && may_wait && is_pending() {
+            self.taps.obey(Order::Release);
+            self.taps.until(|| !is_pending()).await;
+        }
+    }
+
     /// Notes a request, and returns the failure that it is to get. An aim looks at its `text`.
     pub(crate) async fn arrive(
         &mut self,
@@ -150,6 +160,8 @@ impl<'a> Connection<'a> {
         text: &str,
         bytes: &[u8],
     ) -> Step<Option<Failure>> {
+        self.await_late_commit(&request).await;
+
         (request.connection, request.client) = (self.number, self.origin.client);
         (request.is_for_reader, request.is_delayed) =
             (self.origin.is_for_reader, self.transaction.is_delayed);
@@ -172,8 +184,16 @@ impl<'a> Connection<'a> {
                 self.is_read_only = true;
                 self.taps.in_sweep(|sweep| sweep.read_only_up_to = self.taps.connections.get());
             }
-            Some(held @ (Failure::Race | Failure::FailoverRace | Failure::WriteLost)) => {
-                self.hold(held).await
+            Some(Failure::WriteLost) => self.hold(Failure::WriteLost).await,
+            Some(race @ (Failure::Race | Failure::FailoverRace)) => {
+                self.hold(race).await;
+                let has_left = link.client_leaves_within(Duration::ZERO).await;
+                self.pending.iter_mut().for_each(|(request, _)| request.has_timed_out = has_left);
+            }
+            Some(Failure::CommitLate) => {
+                link.drop_client().await;
+                self.taps.in_sweep(|sweep| sweep.late_commit = Some(self.number));
+                self.hold(Failure::CommitLate).await;
             }
             _ => {}
         }
@@ -259,7 +279,7 @@ impl<'a> Connection<'a> {
             }
             _ => {}
         }
-        if matches!(failure, Some(Failure::AnswerLost | Failure::Crash)) {
+        if matches!(failure, Some(Failure::AnswerLost | Failure::Crash | Failure::CommitLate)) {
             Err(Ending::Closed)
         } else {
             Ok(failure)
@@ -284,9 +304,13 @@ impl<'a> Connection<'a> {
 
 impl Drop for Connection<'_> {
     fn drop(&mut self) {
-        self.taps.in_sweep(|sweep| {
+        let landed = self.taps.in_sweep(|sweep| {
             sweep.waiting.remove(&self.number);
-            sweep.look.open.remove(&self.number)
+            sweep.look.open.remove(&self.number);
+            sweep.late_commit.take_if(|it| *it == self.number)
         });
+        if landed.flatten().is_some() {
+            self.taps.wake();
+        }
     }
 }

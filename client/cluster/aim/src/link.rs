@@ -101,6 +101,13 @@ impl Link<'_> {
         self.is_mute = true;
     }
 
+    /// Closes the client's side. The node does not notice.
+    pub async fn drop_client(&mut self) {
+        let _ = self.client.shutdown().await;
+        self.client = Socket::Away;
+        self.mute();
+    }
+
     /// Gives the client time to send its next request.
     pub async fn await_follower(&mut self, limit: Duration) {
         if self.from_client.rest().is_empty() && !self.client_has_left {
@@ -133,7 +140,7 @@ impl Link<'_> {
     /// Waits for bytes from either side, while an answer is incomplete. The node hears if the client gives up.
     pub async fn await_node(&mut self) -> Step<()> {
         let ahead = self.from_client.rest().len();
-        if self.client_has_left && ahead == 0 {
+        if self.client_has_left && ahead == 0 && !matches!(self.client, Socket::Away) {
             let _ = self.node.shutdown().await;
         }
 

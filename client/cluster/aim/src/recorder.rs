@@ -24,6 +24,9 @@ pub struct Settings {
     /// True if a record has what reads return.
     #[serde(default)]
     pub keeps_values: bool,
+    /// True if the replica lags for longer than a fixed pause or a few retries last.
+    #[serde(default)]
+    pub lags_long: bool,
 }
 
 /// What is to happen in one run.
@@ -32,6 +35,9 @@ pub struct Plan {
     pub case: Option<Case>,
     /// True if the case's request is a poll.
     pub is_at_poll: bool,
+    /// True if the next request with the same key fails too.
+    #[serde(default)]
+    pub is_twice: bool,
     /// The numbers of the run's orders.
     pub orders: Vec<u64>,
     /// Delays each answer of the cache a little, to see whether the client waits for it.
@@ -96,6 +102,8 @@ pub(crate) struct Recorder {
     pub is_racing: bool,
     /// True from a write that is to be lost until the failover. No other client of the cache may learn of it.
     pub is_losing_write: bool,
+    /// The connection whose commit has not landed yet, although its client is gone.
+    pub late_commit: Option<u64>,
     pub failovers: u64,
     /// The SQL connections up to this number refuse writes.
     pub read_only_up_to: u64,
@@ -121,6 +129,7 @@ impl Recorder {
             run: 0,
             is_racing: false,
             is_losing_write: false,
+            late_commit: None,
             failovers: 0,
             read_only_up_to: 0,
             look: Look { closed, ..Look::default() },
@@ -175,6 +184,10 @@ impl Recorder {
         let is_due = |case: &mut Case| case.key == request.key && case.nth <= nth && may_begin(case);
         if !request.is_delayed {
             request.failure = self.plan.case.take_if(is_due).map(|case| case.failure);
+        }
+        if let Some(failure) = request.failure.filter(|_| self.plan.is_twice) {
+            self.plan.is_twice = false;
+            self.plan.case = Some(Case { failure, key: request.key, nth });
         }
     }
 

@@ -61,10 +61,12 @@ pub enum Failure {
     ReadOnly,
     /// Error 1205. Only the statement is undone.
     LockTimeout,
+    /// The connection is closed, and the commit lands only before the application's next write or lock.
+    CommitLate,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 15] = [
+    pub const SWEPT: [Failure; 16] = [
         Failure::RequestLost,
         Failure::AnswerLost,
         Failure::Conflict,
@@ -80,10 +82,22 @@ impl Failure {
         Failure::FailoverRace,
         Failure::LockTimeout,
         Failure::ReadOnly,
+        Failure::CommitLate,
     ];
 
     pub fn is_race(self) -> bool {
         matches!(self, Failure::Race | Failure::FailoverRace)
+    }
+
+    /// True if a retry can meet the same failure again, without the sweep's help.
+    pub fn can_recur(self) -> bool {
+        use Failure::{
+            AmbiguousCommit, AmbiguousRollback, AnswerLost, Conflict, LockTimeout, Refused, RequestLost,
+        };
+        matches!(
+            self,
+            RequestLost | AnswerLost | Conflict | Refused | AmbiguousCommit | AmbiguousRollback | LockTimeout
+        )
     }
 
     /// True if the tap need not know of it until the server has answered.
@@ -109,6 +123,7 @@ impl Failure {
             Failure::FailoverRace => "failover-race",
             Failure::ReadOnly => "read-only",
             Failure::LockTimeout => "lock-timeout",
+            Failure::CommitLate => "commit-late",
         }
     }
 }
@@ -212,7 +227,7 @@ pub struct Request {
     pub returned: Option<String>,
     /// True if the client has sent its next request without waiting for this answer.
     pub has_follower: bool,
-    /// True if the client has not waited for a late answer.
+    /// True if the client has not waited for a late answer, or for the end of a race.
     pub has_timed_out: bool,
     /// The time from the beginning of its run to its answer.
     pub at: Duration,

@@ -121,6 +121,10 @@ impl Taps {
         self.sweep.borrow_mut().as_mut().map(work)
     }
 
+    pub(crate) fn wake(&self) {
+        self.changed.send_replace(());
+    }
+
     pub(crate) async fn until(&self, holds: impl Fn() -> bool) {
         let _ = self.changed.subscribe().wait_for(|()| holds()).await;
     }

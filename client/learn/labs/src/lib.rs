@@ -5,6 +5,7 @@
 
 mod attempts;
 mod facts;
+mod homework;
 pub mod journal;
 mod record;
 mod runner;
@@ -13,6 +14,7 @@ mod sitting;
 use plait_lesson::{folder, lab, rules};
 
 pub use folder::{all, find};
+pub use homework::Homework;
 pub use lab::{Lab, Question, letter};
 pub use plait_lesson::record::{Checked, Listed, Ran, Record, Shown};
 pub use plait_lesson::{assignment, markup};

@@ -140,6 +140,7 @@ impl Sitting {
             }
             return Err(fail);
         }
+        crate::Homework::close(ctx);
         step.done("");
         Ok(Sitting { ctx: ctx.at(place), ..sitting })
     }

@@ -7,7 +7,7 @@ use plait_words::fail::{Fail, Res};
 use serde::Deserialize;
 use std::path::Path;
 
-pub(crate) const FILE: &str = "assignment.toml";
+pub const FILE: &str = "assignment.toml";
 
 #[derive(Debug, Clone)]
 pub struct Assignment {
@@ -37,6 +37,11 @@ pub struct Task {
     pub orders: String,
     /// The faults of the sweep that are injected. A solution must give the first one a chance.
     pub faults: Vec<String>,
+    /// True if a request may also fail twice in a row.
+    #[serde(default)]
+    pub twice: bool,
+    #[serde(default)]
+    pub hints: Vec<String>,
     #[serde(default, rename = "check")]
     pub checks: Vec<Check>,
 }
@@ -49,6 +54,9 @@ pub struct Check {
     pub sql: String,
     /// A command of the cache, in which `{order}` is the order's name. `sql` has its integer answer in `@plait_cache`.
     pub cache: Option<String>,
+    /// True if it must also hold between two requests of the program. Races check that.
+    #[serde(default)]
+    pub always: bool,
 }
 
 fn parse(id: &str, dir: &Path, files: &Files) -> Res<Assignment> {

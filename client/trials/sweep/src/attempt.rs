@@ -1,6 +1,6 @@
 //! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
 
-use crate::cases::{Fate, Tried};
+use crate::cases::{Fate, NEEDS_GALERA, Tried};
 use crate::judge::{Damage, Harm};
 use crate::references::{FOR_NEW, FOR_UNSTEADY};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
@@ -212,6 +212,10 @@ impl Runner<'_> {
             return (Fate::NotReached, why);
         }
 
+        if self.shares_locks && first.has_rival_lock() {
+            return (Fate::NeedsGalera, NEEDS_GALERA.to_owned());
+        }
+
         if let Some(mismatch) =
             self.mismatches(runs, &|it| self.ignores(it)).first().filter(|_| !self.has_rules())
         {
@@ -239,11 +243,12 @@ impl Runner<'_> {
         let (earlier, rest) =
             self.baseline.requests.split_at(tried.request.expect("only such cases are tried"));
         let may_block = earlier.iter().any(|request| request.may_conflict || request.kind == Kind::Lock);
-        let fault = Fault {
+        let mut fault = Fault {
             case: rest[0].case(tried.case.failure),
             client: rest[0].client,
             is_at_poll: rest[0].is_poll,
             may_block,
+            is_twice: false,
         };
 
         let Episode { ran, mut is_alive } = match self.reach(fault).await? {
@@ -255,6 +260,16 @@ impl Runner<'_> {
             }
         };
         tried.runs.push(ran);
+
+        let may_recur =
+            self.options.rubric.as_ref().is_some_and(|it| it.twice) && fault.case.failure.can_recur();
+        if may_recur && is_alive && self.fate(&tried.runs).0 == Fate::Sound {
+            fault.is_twice = true;
+            if let Ok(twice) = self.reach(fault).await? {
+                is_alive = twice.is_alive;
+                tried.runs = vec![twice.ran];
+            }
+        }
 
         let goes_on = is_alive && !tried.runs[0].is_deferred;
         let is_new = !self.has_rules() && !self.new_clauses(&tried.runs).is_empty();

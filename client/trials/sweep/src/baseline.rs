@@ -4,7 +4,7 @@ use crate::check::{Area, Store};
 use crate::data::reset::{Start, Triggers};
 use crate::data::{Copies, Reading};
 use crate::idle::never_rests;
-use crate::judge::Damage;
+use crate::judge::{Damage, Harm};
 use crate::runs::{Ran, Runner};
 use crate::shell::Exit;
 use crate::stage::QUIET;
@@ -58,6 +58,8 @@ pub(crate) struct Baseline {
     pub settle_works: bool,
     /// True if the command works again without `--before`.
     pub is_repeatable: bool,
+    /// The number of connections that have taken a lock in the last runs.
+    pub lockers: usize,
     /// The number of writes that only the first runs have sent.
     pub warming_writes: usize,
     /// What these runs have shown that the sweep can't see.
@@ -125,12 +127,14 @@ fn check(ctx: &Context, ran: &Ran) -> Res<()> {
     if let Some(request) = ran.requests.iter().rfind(|it| !ran.is_quiet && it.kind != Kind::Setup) {
         return Err(never_rests(request));
     }
-    ran.harm.as_ref().map_or(Ok(()), |harm| {
-        Err(Fail::state("the data is wrong without any fault", &harm.clause)
-            .next("--orders must return one row for each order, with the value of $PLAIT_ORDER in it")
-            .next("each check must hold after an order")
-            .next("if a worker stores the order, give it as --worker or --settle"))
-    })
+    ran.harm.as_ref().map(wrong_data).map_or(Ok(()), Err)
+}
+
+fn wrong_data(harm: &Harm) -> Fail {
+    Fail::state("the data is wrong without any fault", &harm.clause)
+        .next("--orders must return one row for each order, with the value of $PLAIT_ORDER in it")
+        .next("each check must hold after an order")
+        .next("if a worker stores the order, give it as --worker or --settle")
 }
 
 /// The requests that have named the order or changed something. A timer may have sent the others.
@@ -168,7 +172,10 @@ impl Runner<'_> {
         if ran.successes() > 0 && (is_first || is_blind || self.baseline.works_later) {
             // If each run were watched for long, a slow heartbeat would seem to be a part of all.
             let expected = last.map(work).filter(|it| !it.is_empty());
-            self.watch_tail(&mut ran, is_first, expected.filter(|_| !is_blind)).await?;
+            if let Err(restless) = self.watch_tail(&mut ran, is_first, expected.filter(|_| !is_blind)).await {
+                // A broken check says more about a worker that repeats its job.
+                return Err(self.broken(orders[0]).await?.as_ref().map_or(restless, wrong_data));
+            }
         }
         if is_first {
             self.gauge.survey(&self.naming).await?;
@@ -229,6 +236,9 @@ impl Runner<'_> {
         let all = || runs.iter().flat_map(|ran| &ran.requests);
         baseline.steady =
             runs.iter().fold(names(&last.requests), |steady, ran| &steady & &names(&ran.requests));
+
+        let locking = all().filter(|it| matches!(it.kind, Kind::Lock | Kind::LockingRead));
+        baseline.lockers = BTreeSet::from_iter(locking.map(|it| it.connection)).len();
 
         let followed = names(all().filter(|it| it.has_follower));
         baseline.requests = last.requests.clone();

@@ -11,6 +11,8 @@ use std::time::Duration;
 
 /// In a run with more requests than this, reads that follow reads are left out.
 const SHORT_RUN_MAX: usize = 50;
+pub(crate) const NEEDS_GALERA: &str =
+    "it depends on a lock, which Galera has on one node only; use --real sql";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -136,6 +138,7 @@ impl Choice<'_> {
             Failure::Race => may_race,
             Failure::PipelineLost => self.begins_pipeline(at),
             Failure::AmbiguousCommit | Failure::AmbiguousRollback => commits_rows,
+            Failure::CommitLate => options.late_commits && commits_rows,
             Failure::AnswerLate => request.commits || self.reads_in_transaction(at),
             Failure::Crash => request.commits && matches!(request.client, Client::Worker(_)),
             Failure::StaleRead => {
@@ -187,6 +190,11 @@ impl Choice<'_> {
         }
     }
 
+    /// True if only one connection ever locks, that of the only worker. Its races are tried, to see if a rival comes.
+    fn has_one_locker(&self) -> bool {
+        self.options.workers.len() == 1 && self.baseline.has_queue && self.baseline.lockers == 1
+    }
+
     fn first_fate(&self, failure: Failure, at: usize, is_named: bool, is_long: bool) -> (Fate, &'static str) {
         let request = &self.baseline.requests[at];
         match self.needless(failure, at, is_long).filter(|_| !is_named && !self.options.all) {
@@ -195,8 +203,12 @@ impl Choice<'_> {
                 (Fate::LeftOut, "not each run sends its request")
             }
             Some(why) => (Fate::LeftOut, why),
-            None if failure.is_race() && request.holds_lock && self.shares_locks => {
-                (Fate::NeedsGalera, "it depends on a lock, which Galera has on one node only; use --real sql")
+            None if failure.is_race()
+                && request.holds_lock
+                && self.shares_locks
+                && !self.has_one_locker() =>
+            {
+                (Fate::NeedsGalera, NEEDS_GALERA)
             }
             None => (Fate::OutOfTime, "the time limit came first"),
         }

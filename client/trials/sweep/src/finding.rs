@@ -13,7 +13,7 @@ use serde::Serialize;
 
 /// A diagram has so many requests before the failure, and so many of each later phase.
 const SHOWN_BEFORE: usize = 4;
-const SHOWN_AFTER: usize = 6;
+const SHOWN_AFTER: usize = 8;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
@@ -35,6 +35,9 @@ pub struct Finding {
     pub cases: Vec<String>,
     /// The first case's requests around the failure.
     pub sequence: Vec<Message>,
+    /// The last lines that an assignment's program has printed in that case.
+    #[serde(skip)]
+    pub output: Vec<String>,
 }
 
 /// One row of a sequence diagram.
@@ -49,6 +52,10 @@ pub struct Message {
     pub request: String,
     pub answer: String,
     pub is_failure: bool,
+    /// The fault that has happened just before it, if that is no request's own.
+    pub event: Option<&'static str>,
+    /// False if the client has got no answer.
+    pub is_answered: bool,
     /// The number of requests before it that are not shown.
     pub skipped: usize,
 }
@@ -81,6 +88,7 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::AnswerLate => format!("the answer to {name} is late"),
         Failure::AmbiguousCommit => format!("{name} is committed, but gets error 1180"),
         Failure::AmbiguousRollback => format!("{name} is rolled back with error 1180"),
+        Failure::CommitLate => format!("the connection is lost, and {name} lands after the retry has begun"),
         Failure::Crash => format!("the worker crashes after {name}"),
         Failure::StaleRead => format!("the replica has not yet applied {name}"),
         Failure::WriteLost => format!("a failover of the cache loses {name}"),
@@ -88,6 +96,26 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
             format!("a failover loses the writes to the cache, and a second order passes before {name}")
         }
         Failure::RequestLost | Failure::Kill => format!("the connection is lost before {name}"),
+    }
+}
+
+/// True for a write that needs a free key, and has found it taken.
+fn finds_key_taken(request: &Request) -> bool {
+    let has = |option: &str| request.shape.split(' ').any(|word| word.eq_ignore_ascii_case(option));
+    let needs_free_key = request.verb.ends_with("SETNX") || request.verb == "SET" && has("NX") && !has("GET");
+    request.service == Service::Cache && needs_free_key && request.yields == 0
+}
+
+fn is_answered(request: &Request) -> bool {
+    let is_lost = matches!(request.failure, Some(Failure::AnswerLost | Failure::Crash | Failure::CommitLate));
+    !is_lost && !request.has_timed_out && request.outcome != Outcome::Unanswered
+}
+
+fn event(failure: Failure) -> Option<&'static str> {
+    match failure {
+        Failure::Race => Some("the first order pauses"),
+        Failure::FailoverRace => Some("the first order pauses; the cache fails over, and loses its writes"),
+        _ => None,
     }
 }
 
@@ -104,12 +132,22 @@ fn answer(request: &Request, is_muted: bool) -> String {
         (Some(Failure::StaleRead), _) => "ok, committed; readers do not see it yet".to_owned(),
         (Some(Failure::WriteLost), _) => "ok; then the cache forgets it".to_owned(),
         (Some(Failure::Race | Failure::FailoverRace), Outcome::Done) => {
-            "has waited for the second order; ok".to_owned()
+            let own = answer(&Request { failure: None, ..request.clone() }, false);
+            format!("has waited for the second order; {own}")
+        }
+        (Some(Failure::CommitLate), _) => {
+            "the connection is closed; it is done only before the next write".to_owned()
+        }
+        (Some(Failure::AnswerLost), Outcome::Error(_)) => {
+            "fails; the connection is closed before the answer".to_owned()
         }
         (Some(Failure::RequestLost), _) => "never arrives; the connection is closed".to_owned(),
         (Some(Failure::AnswerLost), _) => "is done; the connection is closed before the answer".to_owned(),
         (_, Outcome::Error(error)) => format!("error {error}"),
         (_, Outcome::Unanswered) => "no answer".to_owned(),
+        (_, Outcome::Done) if finds_key_taken(request) => {
+            format!("{}, changes nothing", if request.verb == "SET" { "nil" } else { "0" })
+        }
         (_, Outcome::Done) if request.commits => match &request.subject {
             Some(write) => format!("ok, commits {}", code(write)),
             None if request.kind == Kind::Write && !request.is_stored => "ok, changes nothing".to_owned(),
@@ -165,7 +203,9 @@ fn sequence(ran: &Ran) -> Vec<Message> {
             service: request.service,
             request: request.shape.clone(),
             answer: answer(request, is_muted),
-            is_failure: at == hit,
+            is_failure: request.failure.is_some(),
+            event: failed.failure.filter(|_| at == first).and_then(event),
+            is_answered: !is_muted && is_answered(request),
             skipped: at - std::mem::replace(&mut next, at + 1),
         }
     };
@@ -199,6 +239,7 @@ pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
         (options.reset, " --reset".to_owned()),
         (options.no_values, " --no-values".to_owned()),
         (options.stale_reads, " --stale-reads".to_owned()),
+        (options.late_commits, " --late-commits".to_owned()),
         (options.lost_writes, " --lost-writes".to_owned()),
         (options.late_by != LATE_BY, format!(" --late-by {}ms", options.late_by.as_millis())),
         (options.wait_limit != WAIT_LIMIT, format!(" --wait-limit {}ms", options.wait_limit.as_millis())),
@@ -237,10 +278,11 @@ pub(crate) fn findings(
             .filter(|store| was_awaited && !baseline.usual.copies.contains_key(store));
         let kept =
             elsewhere.next().map(|store| format!(" The order's name is still in {}.", code(&store.name)));
+        let is_twice = ran.requests.iter().filter(|it| it.failure.is_some()).count() > 1;
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
-            failure: clause(tried.case.failure, request),
+            failure: clause(tried.case.failure, request) + if is_twice { " twice in a row" } else { "" },
             request: request.shape.clone(),
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,
@@ -248,6 +290,7 @@ pub(crate) fn findings(
             repeat: repeat(ctx, options, tried.case),
             cases: vec![tried.case.to_string()],
             sequence: sequence(ran),
+            output: ran.output.clone(),
         };
         found.push(((harm.damage, reaction.cause), finding));
     }

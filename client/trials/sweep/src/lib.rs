@@ -42,8 +42,8 @@ pub use accepted::ACCEPTED_FILE;
 pub use data::reset::Triggers;
 pub use finding::Finding;
 pub use review::Group;
-pub use rubric::{Rubric, Rule};
-pub use shell::{ASIDE_VARIABLE, EndCommands};
+pub use rubric::{Inspection, Rubric, Rule, inspect};
+pub use shell::{ASIDE_VARIABLE, EndCommands, Transcript};
 pub use verdict::{Counts, Swept};
 
 use accepted::Accepted;
@@ -54,7 +54,6 @@ use plait_control::fail::{Fail, Res};
 use plait_control::health::{SWEEP, States};
 use plait_control::operation::{self, Run, Title, Undo};
 use plait_control::ops::env;
-use plait_control::service::Services;
 use plait_control::{home, text};
 use plait_site::doors::{self, LeaveDoors};
 use plait_trial::{Setup, Trial, check_out};
@@ -94,6 +93,7 @@ pub struct Options {
     pub autocommit_conflicts: bool,
     pub stale_reads: bool,
     pub lost_writes: bool,
+    pub late_commits: bool,
     /// The longest delay of a late answer.
     pub late_by: Duration,
     /// The longest wait for late work, and for the application to work again.
@@ -139,6 +139,8 @@ impl Subject {
             ("PLAIT_HOME", ctx.place.home.display().to_string()),
             ("PLAIT_NAME", ctx.place.name.clone()),
         ]);
+        // Python would otherwise lose its output when it is killed, and print it after a traceback.
+        variables.extend(options.rubric.as_ref().map(|_| ("PYTHONUNBUFFERED", "1".to_owned())));
 
         let own = match &site {
             Some(layout) if options.command.is_none() => {
@@ -188,6 +190,7 @@ async fn try_all(
     let mut open: Vec<&mut Tried> = cases.iter_mut().filter(|tried| tried.fate == Fate::OutOfTime).collect();
     let count = open.len();
     let mut told = BTreeSet::new();
+    let mut has_failed = false;
     let (mut patient, mut is_alive) = (BTreeSet::new(), true);
 
     for (done, tried) in open.iter_mut().enumerate() {
@@ -200,7 +203,7 @@ async fn try_all(
         let is_late = tried.case.failure == Failure::AnswerLate
             && !runner.options.all
             && runner.options.cases.is_empty();
-        if harmful > 0 && runner.options.rubric.is_some() {
+        if has_failed && runner.options.rubric.is_some() {
             (tried.fate, tried.why) = (Fate::LeftOut, "an earlier case has failed".to_owned());
             continue;
         } else if !is_alive {
@@ -237,6 +240,7 @@ async fn try_all(
             runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
         }
         harmful += usize::from(tried.fate == Fate::Harmful);
+        has_failed |= matches!(tried.fate, Fate::Harmful | Fate::NotReached);
     }
     Ok(())
 }
@@ -253,13 +257,12 @@ async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Op
     })
     .await?;
 
-    let shares_locks = Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none();
     let mut cases = Choice {
         baseline: &runner.baseline,
         options,
         accepted: &runner.subject.accepted,
         judges_races: runner.judges_races(),
-        shares_locks,
+        shares_locks: runner.shares_locks,
     }
     .cases();
     runner.gauge.spent = Duration::ZERO;

@@ -70,6 +70,10 @@ pub(crate) struct Ran {
     pub given_up_at: Option<u64>,
     pub differences: Vec<Difference>,
     pub harm: Option<Harm>,
+    /// The rule of an assignment that was broken while a race held the run.
+    pub harm_midway: Option<Harm>,
+    /// The last lines that an assignment's program has printed.
+    pub output: Vec<String>,
     /// The harm that remains if a lost order comes after all: the application had not worked again.
     pub other_harm: Option<Harm>,
     /// True if the command has succeeded, and a part of its work is not there.
@@ -117,10 +121,23 @@ impl Ran {
         self.successes() > 0 && is_as_usual && !self.requests.iter().any(is_new)
     }
 
+    /// True if the second order of a race has sent nothing while the first was held.
+    pub fn is_serial(&self) -> bool {
+        self.orders.len() > 1 && !self.requests.iter().any(|it| it.is_of_second_run && it.kind != Kind::Setup)
+    }
+
+    /// True if the second order of a race has asked for a lock while the first had one.
+    pub fn has_rival_lock(&self) -> bool {
+        self.hit().is_some_and(|hit| self.requests[hit].holds_lock)
+            && self
+                .requests
+                .iter()
+                .any(|it| it.is_of_second_run && matches!(it.kind, Kind::Lock | Kind::LockingRead))
+    }
+
     /// The reason why the run does not show all that the application does.
     pub fn incomplete(&self) -> Option<String> {
         let hung = self.orders.iter().find(|order| matches!(order.exit, Exit::Hung(_)));
-        let is_of_second_run = |request: &Request| request.is_of_second_run && request.kind != Kind::Setup;
         if self.requests.len() >= REQUESTS_MAX {
             Some(format!("the command sent more than {REQUESTS_MAX} requests"))
         } else if let Some(failure) = hung.and_then(|order| order.exit.failure()) {
@@ -129,7 +146,7 @@ impl Ran {
             Some(self.orders[0].exit.failure().map_or("its request did not come".to_owned(), |it| {
                 format!("before its request, the command {it}")
             }))
-        } else if self.orders.len() > 1 && !self.requests.iter().any(is_of_second_run) {
+        } else if self.is_serial() {
             Some("the second order sent nothing while the first stood still; the application needs a second worker".to_owned())
         } else {
             (!self.is_quiet).then(|| "requests went on after the command".to_owned())
@@ -150,6 +167,8 @@ pub(crate) struct Runner<'a> {
     /// The kinds of harm that have outlasted `--wait-limit`. They have decided the verdict, so later ones get a short wait.
     pub proved: BTreeSet<Damage>,
     pub orders_made: u64,
+    /// True if the SQL service is too good for races that depend on locks.
+    pub shares_locks: bool,
 
     pub checker: Checker,
     /// The clauses that two runs have shown, and that more references have not explained.
@@ -176,6 +195,7 @@ impl<'a> Runner<'a> {
             late_by: options.late_by,
             login: [user, password],
             keeps_values: !options.no_values,
+            lags_long: options.rubric.is_some(),
         };
 
         let shell = Shell {
@@ -183,6 +203,7 @@ impl<'a> Runner<'a> {
             variables: subject.variables.clone(),
             limit: options.command_limit,
             role: HELPER,
+            transcript: options.rubric.as_ref().map(|it| it.transcript.clone()).unwrap_or_default(),
         };
         let reads_files = options.reset || subject.orders.is_none() && !options.has_checks();
         let gauge = Gauge::new(ctx, &subject.accepted, &mark, reads_files);
@@ -214,6 +235,7 @@ impl<'a> Runner<'a> {
             strays,
             proved,
             orders_made: 0,
+            shares_locks: Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none(),
             checker: Checker::default(),
             confirmed: BTreeSet::new(),
             ignored: BTreeSet::new(),
@@ -273,7 +295,9 @@ impl<'a> Runner<'a> {
 
     pub async fn broken(&mut self, order: u64) -> Res<Option<Harm>> {
         if let Some(rubric) = &self.options.rubric {
-            return rubric.broken(&mut self.gauge.sql, &mut self.gauge.cache, &self.stage.name(order)).await;
+            return rubric
+                .broken(&mut self.gauge.sql, &mut self.gauge.cache, &self.stage.name(order), false)
+                .await;
         }
         judge::broken(self.options, &mut self.gauge.sql, &self.stage.shell, &self.stage.name(order)).await
     }
@@ -432,8 +456,9 @@ impl<'a> Runner<'a> {
             limit = self.time_to_pass(&ran);
         }
 
-        if ran.harm.is_none() && self.options.rubric.is_some() {
-            ran.harm = crate::rubric::gave_up(&ran);
+        if let Some(rubric) = &self.options.rubric {
+            ran.harm = ran.harm.take().or(crate::rubric::misconduct(&ran));
+            ran.output = rubric.transcript.lines();
         }
 
         self.end_wait(&mut ran);

@@ -2,7 +2,6 @@
 //!
 //! Each has a Unix session of its own, and a mark by which its descendants are found wherever they go.
 
-use plait_control::aim::plain;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::operation::{Stored, Undo};
@@ -22,6 +21,7 @@ use tokio::sync::watch;
 pub const ASIDE_VARIABLE: &str = "PLAIT_SWEEP_ASIDE";
 /// So much of the end of a command's output is kept.
 const KEPT_BYTES: usize = 4096;
+const TRANSCRIPT_LINES: usize = 20;
 const LAST_WORDS_CHARS_MAX: usize = 200;
 /// Longest wait for the rest of the output of a command that has failed.
 const OUTPUT_MAX: Duration = Duration::from_millis(20);
@@ -47,6 +47,41 @@ impl Exit {
     }
 }
 
+/// The end of what commands have printed. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub struct Transcript(watch::Sender<Vec<u8>>);
+
+impl Transcript {
+    fn add(&self, bytes: &[u8]) {
+        self.0.send_modify(|kept| {
+            kept.extend_from_slice(bytes);
+            kept.drain(..kept.len().saturating_sub(KEPT_BYTES));
+        });
+    }
+
+    pub(crate) fn clear(&self) {
+        self.0.send_modify(Vec::clear);
+    }
+
+    /// The last lines that are not empty, without control characters.
+    pub fn lines(&self) -> Vec<String> {
+        let text = String::from_utf8_lossy(&self.0.borrow()).into_owned();
+        let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
+        let last = &lines[lines.len().saturating_sub(TRANSCRIPT_LINES)..];
+        last.iter()
+            .map(|line| line.replace(char::is_control, " ").chars().take(LAST_WORDS_CHARS_MAX).collect())
+            .collect()
+    }
+
+    /// The line that says why a command has failed. Node.js prints its stack and its version after that.
+    fn reason(&self) -> Option<String> {
+        let lines = self.lines();
+        let last = lines.last()?;
+        let error = lines.iter().rfind(|line| !line.starts_with(' ') && line.contains("Error"));
+        Some(error.filter(|_| last.starts_with("Node.js v")).unwrap_or(last).trim().to_owned())
+    }
+}
+
 #[derive(Clone)]
 pub(crate) struct Shell {
     /// The cluster's directory.
@@ -55,16 +90,14 @@ pub(crate) struct Shell {
     pub limit: Duration,
     /// The role that its processes are marked with.
     pub role: u8,
+    pub transcript: Transcript,
 }
 
 /// Reads a pipe to its end, and keeps the last bytes.
-async fn keep_end(mut output: Receiver, kept: watch::Sender<Vec<u8>>) {
+async fn keep_end(mut output: Receiver, transcripts: [Transcript; 2]) {
     let mut bytes = vec![0; 16 * KEPT_BYTES];
     while let Ok(count @ 1..) = output.read(&mut bytes).await {
-        kept.send_modify(|kept| {
-            kept.extend_from_slice(&bytes[..count]);
-            kept.drain(..kept.len().saturating_sub(KEPT_BYTES));
-        });
+        transcripts.iter().for_each(|it| it.add(&bytes[..count]));
     }
 }
 
@@ -99,8 +132,8 @@ impl Shell {
     pub async fn run(&self, line: &str, order: &str) -> Res<Exit> {
         let unfit = |e: io::Error| Fail::unfit("can't run /bin/sh", e.to_string());
         let (mut child, output) = self.start(line, order).map_err(unfit)?;
-        let (kept, said) = watch::channel(Vec::new());
-        let reader = tokio::spawn(keep_end(output, kept));
+        let own = Transcript::default();
+        let reader = tokio::spawn(keep_end(output, [own.clone(), self.transcript.clone()]));
 
         let Ok(status) = tokio::time::timeout(self.limit, child.wait()).await else {
             self.mark().kill(|role| role == self.role);
@@ -113,13 +146,8 @@ impl Shell {
 
         // A process in the background may keep the pipe open.
         let _ = tokio::time::timeout(OUTPUT_MAX, reader).await;
-        let said = String::from_utf8_lossy(&said.borrow()).into_owned();
-        let last = said
-            .lines()
-            .rfind(|line| !line.trim().is_empty())
-            .map(|line| plain(line.trim(), LAST_WORDS_CHARS_MAX));
         let code = status.code().map_or_else(|| status.to_string(), |code| format!("exit code {code}"));
-        Ok(Exit::Failed(last.map_or(code.clone(), |last| format!("{code}: {last}"))))
+        Ok(Exit::Failed(own.reason().map_or(code.clone(), |last| format!("{code}: {last}"))))
     }
 }
 

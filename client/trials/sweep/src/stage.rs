@@ -4,11 +4,13 @@ use crate::Options;
 use crate::baseline::Baseline;
 use crate::bypass::Sockets;
 use crate::data::keys::{Cache, Copy};
+use crate::data::sql::Sql;
+use crate::judge::Harm;
 use crate::proxy::{LOOK_SOON, Proxy};
 use crate::runs::{Placed, Ran};
 use crate::shell::{ASIDE_VARIABLE, Exit, Shell};
 use crate::workers::Worker;
-use plait_control::aim::{Case, Client, Failure, Look, Order, Plan, REQUESTS_MAX};
+use plait_control::aim::{Case, Client, Failure, Kind, Look, Order, Plan, REQUESTS_MAX};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
@@ -31,6 +33,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 const LOCK_WAIT: Duration = Duration::from_millis(250);
 /// So does a second run that takes this much longer than three usual ones.
 const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
+/// A second run polls if it has sent one request so many times more than usual.
+const POLLS_MIN: usize = 3;
+/// An assignment's program gets this much more time while the replica lags.
+const LAG_ALLOWANCE: Duration = Duration::from_secs(30);
 /// After a failure, `--settle` gets so many attempts, as cron would run it again.
 const SETTLE_ATTEMPTS: usize = 3;
 
@@ -42,6 +48,8 @@ pub(crate) struct Fault {
     pub is_at_poll: bool,
     /// True if the first run of a race has taken a lock before it is held.
     pub may_block: bool,
+    /// True if the retry fails too.
+    pub is_twice: bool,
 }
 
 pub(crate) struct Stage<'a> {
@@ -66,7 +74,9 @@ struct Scene<'a> {
     shell: Shell,
     /// It is just before the doors begin the run, so that no request of the command seems to come after its end.
     began: Instant,
+    has_command_ended: Cell<bool>,
     is_over: Cell<bool>,
+    harm_midway: Cell<Option<Harm>>,
     /// The second order of a race. It is locked while that runs, or while a worker starts again.
     second: Mutex<Option<Placed>>,
 }
@@ -140,18 +150,53 @@ impl Stage<'_> {
         Ok(false)
     }
 
+    /// The longest time for which a race holds the first run.
+    fn hold_max(&self, baseline: &Baseline) -> Duration {
+        3 * baseline.span + SECOND_RUN_GRACE * self.scale
+    }
+
+    /// The time that a failure itself may add to a command.
+    fn allowance(&self, failure: Failure, baseline: &Baseline) -> Duration {
+        match failure {
+            Failure::AnswerLate => self.options.late_by,
+            Failure::Race | Failure::FailoverRace => self.hold_max(baseline),
+            Failure::StaleRead if self.options.rubric.is_some() => LAG_ALLOWANCE,
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// True if the second run of a race repeats a request, as a client does that waits for a lock.
+    async fn is_polling(&self, baseline: &Baseline) -> Res<bool> {
+        let mut second = self.proxy.read().await?.requests;
+        second.retain(|it| it.is_of_second_run && it.kind > Kind::Setup && !it.is_poll);
+
+        Ok(second.last().is_some_and(|last| {
+            let [now, usual] =
+                [&second, &baseline.requests].map(|all| all.iter().filter(|it| it.key == last.key).count());
+            now >= usual + POLLS_MIN
+        }))
+    }
+
     /// Runs the second order while the first is held, and lets the first go on.
     async fn race(&self, scene: &Scene<'_>, fault: Fault) -> Res<Placed> {
         let has_ended = Cell::new(false);
         let buy = async { self.buy(&scene.shell, 1, scene.orders[1]).await.inspect(|_| has_ended.set(true)) };
 
-        let late = Instant::now() + 3 * scene.baseline.span + SECOND_RUN_GRACE * self.scale;
+        let late = Instant::now() + self.hold_max(scene.baseline);
         let release = async {
             let is_stuck = |look: &Look| fault.may_block && look.waiting > Some(LOCK_WAIT * self.scale);
             let is_over = |look: &Look| {
                 has_ended.get() && look.waiting.is_none() && look.idle >= scene.baseline.quiet_after_fault
             };
-            self.watch(|look| is_stuck(look) || is_over(look), || Instant::now() > late).await?;
+            while Instant::now() < late {
+                let look = self.proxy.look().await?;
+                // Outside an assignment a run may poll on, because it may then go on without its lock.
+                let is_polling = self.options.rubric.is_some() && self.is_polling(scene.baseline).await?;
+                if is_stuck(&look) || is_over(&look) || is_polling {
+                    break;
+                }
+                sleep(LOOK_SOON).await;
+            }
             self.proxy.order(Order::Release).await
         };
         tokio::try_join!(buy, release).map(|(second, _)| second)
@@ -164,11 +209,26 @@ impl Stage<'_> {
         self.proxy.order(Order::FailOver).await.map(drop)
     }
 
+    /// Checks the rules of an assignment that must always hold. Tables that the program has locked show nothing.
+    async fn check_midway(&self, scene: &Scene<'_>) -> Res<()> {
+        let Some(rubric) = &self.options.rubric else { return Ok(()) };
+        let mut sql = Sql::new(self.ctx);
+        let mut cache = Cache::new(self.ctx);
+        let order = self.name(scene.orders[0]);
+
+        let check = rubric.broken(&mut sql, &mut cache, &order, true);
+        if let Ok(harm) = tokio::time::timeout(LOCK_WAIT * self.scale, check).await {
+            scene.harm_midway.set(harm?);
+        }
+        Ok(())
+    }
+
     /// Acts when the doors hold the case's request. `copy` is the cache from before the run.
     async fn intervene(&self, scene: &Scene<'_>, fault: Fault, copy: Option<Copy>) -> Res<()> {
         let failure = fault.case.failure;
         let is_held = async || self.watch(|look| look.is_held, || scene.is_over.get()).await;
-        if !(failure.is_race() || matches!(failure, Failure::Crash | Failure::WriteLost))
+        if !(failure.is_race()
+            || matches!(failure, Failure::Crash | Failure::WriteLost | Failure::CommitLate))
             || !is_held().await?
         {
             return Ok(());
@@ -188,8 +248,20 @@ impl Stage<'_> {
                 is_held().await?;
                 self.fail_over(&copy).await?;
             }
+            (Failure::CommitLate, _) => {
+                // A write of the retry releases the commit. This is for an application that sends none.
+                let since = Instant::now();
+                let is_idle = |look: &Look| {
+                    scene.has_command_ended.get()
+                        && since.elapsed().min(look.idle) >= scene.baseline.quiet_after_fault
+                };
+                let is_blocked = |look: &Look| look.waiting > Some(LOCK_WAIT * self.scale);
+                self.watch(|look| !look.is_held || is_idle(look) || is_blocked(look), || scene.is_over.get())
+                    .await?;
+            }
             _ => {
                 let mut second = scene.second.lock().await;
+                self.check_midway(scene).await?;
                 if let Some(copy) = &copy {
                     self.fail_over(copy).await?;
                 }
@@ -243,6 +315,7 @@ impl Stage<'_> {
         for order in scene.orders.iter().take(if fault.is_some() { 1 } else { usize::MAX }) {
             ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
         }
+        scene.has_command_ended.set(true);
         ran.orders.extend(scene.second.lock().await.take());
         (ran.took, ran.watched) = (began.elapsed(), Some((Instant::now(), Instant::now())));
 
@@ -259,6 +332,7 @@ impl Stage<'_> {
         if scene.baseline.is_known() {
             self.await_end(scene, &mut ran, fault).await?;
         }
+        ran.harm_midway = scene.harm_midway.take();
         Ok(ran)
     }
 
@@ -266,8 +340,8 @@ impl Stage<'_> {
     pub async fn perform(&self, orders: &[u64], fault: Option<Fault>, baseline: &Baseline) -> Res<Ran> {
         let failure = fault.map(|fault| fault.case.failure);
         let mut shell = self.shell.in_role(COMMAND);
-        shell.limit +=
-            if failure == Some(Failure::AnswerLate) { self.options.late_by } else { Duration::ZERO };
+        shell.limit += failure.map(|it| self.allowance(it, baseline)).unwrap_or_default();
+        shell.transcript.clear();
 
         let copy = if failure == Some(Failure::FailoverRace) {
             Some(Cache::new(self.ctx).copy().await?)
@@ -277,6 +351,7 @@ impl Stage<'_> {
         let plan = Plan {
             case: fault.map(|fault| fault.case),
             is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
+            is_twice: fault.is_some_and(|fault| fault.is_twice),
             orders: orders.to_vec(),
             finds_pipelines: !baseline.is_known(),
         };
@@ -285,7 +360,9 @@ impl Stage<'_> {
             baseline,
             shell,
             began: Instant::now(),
+            has_command_ended: Cell::new(false),
             is_over: Cell::new(false),
+            harm_midway: Cell::new(None),
             second: Mutex::new(None),
         };
         self.proxy.begin(plan).await?;

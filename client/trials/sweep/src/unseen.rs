@@ -25,6 +25,7 @@ fn outside(runner: &Runner<'_>, window: Duration) -> Vec<String> {
     let parts = [
         (!runner.judges_races(), "races, which need a check".to_owned()),
         (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
+        (!options.late_commits, "commits that land after a retry has begun (--late-commits)".to_owned()),
         (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
         (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
         (

@@ -1,6 +1,6 @@
 //! Hands out an assignment's starter program, and grades a solution with a sweep on a private cluster.
 
-use super::width;
+use super::{LabVerb, show_hints, width};
 use crate::cli::Ctx;
 use crate::say;
 use crate::verb::run::on_private_cluster;
@@ -14,8 +14,8 @@ use plait_control::programs::sibling;
 use plait_control::slot::Slot;
 use plait_control::text::quoted;
 use plait_labs::assignment::{self, Assignment, Check};
-use plait_labs::markup;
-use plait_sweep::{Finding, Options, Rubric, Rule, Swept};
+use plait_labs::{Homework, Sitting, markup};
+use plait_sweep::{Finding, Options, Rubric, Rule, Swept, Transcript};
 use plait_wire::mysql::split;
 use serde_json::json;
 use std::io::{ErrorKind, Write};
@@ -25,20 +25,75 @@ use std::time::Duration;
 
 /// The longest time for one run of the program, and for its worker to catch up, at a timing scale of 1.
 const COMMAND_LIMIT: Duration = Duration::from_secs(10);
-const WAIT_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const WAIT_LIMIT: Duration = Duration::from_secs(10);
 /// No case begins after this time.
-const TIME_LIMIT: Duration = Duration::from_secs(600);
+const TIME_LIMIT: Duration = Duration::from_secs(1200);
+/// The smallest timing scale of the private cluster. A busy machine must cause no failover of its own.
+const TIMING_SCALE_MIN: u32 = 3;
+
+const COMMON_RULES: &str = "A run may take 10 seconds; time that the grader holds it does not count. Runs may share nothing but \
+    the database and the cache, as if they were on different machines. Without a fault, each must send the same writes, \
+    one statement at a time, to the addresses in its environment.";
 
 #[derive(Debug, clap::Args)]
-pub struct GradeArgs {
+pub struct Program {
     /// A number, an id, or the folder of an assignment
-    lab: String,
-    /// Also write the cases as JUnit's XML
-    #[arg(long, value_name = "FILE")]
-    junit: Option<PathBuf>,
+    pub(super) lab: String,
     /// The solution, in any language [default: python3 with the starter's file in this directory]
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
+}
+
+#[derive(Debug, clap::Args)]
+pub struct GradeArgs {
+    #[command(flatten)]
+    program: Program,
+    /// Also write the cases as JUnit's XML
+    #[arg(long, value_name = "FILE")]
+    junit: Option<PathBuf>,
+    /// The longest time for one run, without the time that the grader holds it [default: 10s]
+    #[arg(long, value_name = "SPAN", value_parser = plait_control::faults::span)]
+    command_limit: Option<Duration>,
+    /// Factor for the time limits, for a slow machine [default: $PLAIT_TIMING_SCALE, or 1]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100))]
+    timing_scale: Option<u32>,
+}
+
+pub(super) fn timing_scale(asked: Option<u32>) -> u32 {
+    asked.or_else(|| std::env::var("PLAIT_TIMING_SCALE").ok()?.parse().ok()).unwrap_or(1).max(1)
+}
+
+/// Does what a verb of labs means for an open assignment. `None` if it means nothing special.
+pub(super) async fn go_on(ctx: &Ctx, mut homework: Homework, verb: &LabVerb) -> Res<Option<ExitCode>> {
+    let name = quoted(&homework.name);
+    match verb {
+        LabVerb::Show | LabVerb::StartOn { lab: None, real: false } => {
+            start(ctx, &homework.assignment()?, &homework.name)?
+        }
+        LabVerb::Hint => {
+            let assignment = homework.assignment()?;
+            let given = homework.hint(&ctx.control(), &assignment)?;
+            let ending =
+                format!("There is no further hint. To see what your program does: plait lab run {name}");
+            show_hints(ctx, given, assignment.task.hints.len(), &ending);
+        }
+        LabVerb::Check => {
+            let program = Program { lab: homework.name, command: Vec::new() };
+            let args = GradeArgs { program, junit: None, command_limit: None, timing_scale: None };
+            return Box::pin(grade(ctx, &args, homework.labs.as_deref())).await.map(Some);
+        }
+        LabVerb::Solve { .. } => {
+            return Err(Fail::usage(format!("{name} has no solution to show"), "it is an assignment")
+                .next("plait lab hint"));
+        }
+        LabVerb::Predict { .. } | LabVerb::Answer { .. } if Sitting::current(&ctx.control()).is_ok() => {
+            // The learner has gone back to the lab on the cluster.
+            Homework::close(&ctx.control());
+            return Ok(None);
+        }
+        _ => return Ok(None),
+    }
+    Ok(Some(ExitCode::SUCCESS))
 }
 
 /// Shows the task, and writes the starter into this directory. `name` is what the user has called the assignment.
@@ -58,11 +113,9 @@ pub(super) fn start(ctx: &Ctx, assignment: &Assignment, name: &str) -> Res<()> {
         json!({ "id": id, "title": task.title, "text": text, "file": file, "faults": task.faults });
     ctx.say.result("lab-assignment", document, || {
         let head = ctx.say.strong(&format!("Lab {id}: {}", task.title));
-        format!(
-            "{head}\n\n{}\n\n{told}\nGrade it: plait lab grade {}",
-            markup::plain(text, width()),
-            quoted(name)
-        )
+        let task = markup::plain(&format!("{text}\n\n{COMMON_RULES}"), width());
+        let name = quoted(name);
+        format!("{head}\n\n{task}\n\n{told}\nRun it once: plait lab run {name}\nGrade it: plait lab grade {name}\nGet help: plait lab hint")
     });
     Ok(())
 }
@@ -89,7 +142,7 @@ fn check_installed(program: &str) -> Res<()> {
         .next("install it, or correct its name"))
 }
 
-fn solution(assignment: &Assignment, args: &GradeArgs) -> Res<String> {
+pub(super) fn solution(assignment: &Assignment, args: &Program) -> Res<String> {
     if let Some(program) = args.command.first() {
         check_installed(program)?;
         return Ok(Vec::from_iter(args.command.iter().map(|word| quoted(word))).join(" "));
@@ -105,14 +158,18 @@ fn solution(assignment: &Assignment, args: &GradeArgs) -> Res<String> {
     Ok(format!("python3 {}", quoted(&format!("./{file}"))))
 }
 
-fn options(assignment: &Assignment, args: &GradeArgs) -> Res<Options> {
+pub(super) fn rules(assignment: &Assignment) -> Vec<Rule> {
+    let checks = assignment.task.checks.iter().cloned();
+    checks.map(|Check { harm, sql, cache, always }| Rule { harm, sql, cache, always }).collect()
+}
+
+fn options(assignment: &Assignment, args: &GradeArgs, transcript: Transcript) -> Res<Options> {
     let task = &assignment.task;
-    let command = solution(assignment, args)?;
+    let command = solution(assignment, &args.program)?;
+    let scale = timing_scale(args.timing_scale);
     let faults = faults(assignment)?;
     let plait = quoted(&sibling("plait")?.to_string_lossy());
-    let rules =
-        task.checks.iter().cloned().map(|Check { harm, sql, cache }| Rule { harm, sql, cache }).collect();
-    let repeat = format!("plait lab grade {} -- {command}", quoted(&args.lab));
+    let repeat = format!("plait lab grade {} -- {command}", quoted(&args.program.lab));
 
     Ok(Options {
         workers: task.worker.then(|| format!("{command} worker")).into_iter().collect(),
@@ -121,21 +178,26 @@ fn options(assignment: &Assignment, args: &GradeArgs) -> Res<Options> {
         before: task.before.as_ref().map(|sql| format!("{plait} sql n1 --execute={}", quoted(sql))),
         stale_reads: faults.contains(&Failure::StaleRead),
         lost_writes: faults.contains(&Failure::WriteLost) || faults.contains(&Failure::FailoverRace),
+        late_commits: faults.contains(&Failure::CommitLate),
         late_by: LATE_BY,
-        wait_limit: WAIT_LIMIT,
-        time_limit: Some(TIME_LIMIT),
-        command_limit: COMMAND_LIMIT,
+        wait_limit: WAIT_LIMIT * scale,
+        time_limit: Some(TIME_LIMIT * scale),
+        command_limit: args.command_limit.unwrap_or(COMMAND_LIMIT * scale),
         junit: args.junit.clone(),
-        rubric: Some(Rubric { faults, rules, repeat }),
+        rubric: Some(Rubric { faults, twice: task.twice, rules: rules(assignment), transcript, repeat }),
         ..Options::default()
     })
 }
 
-/// The inner error says why the solution could not be swept.
-async fn sweep(private: &Context, assignment: &Assignment, mut options: Options) -> Res<Result<Swept, Fail>> {
-    let settings =
-        up::Options { port_base: Some(ANY_BASE), timing_scale: None, set: vec!["files.mount=false".into()] };
-    up::up(private, &settings, None).await?.out.map_or(Ok(()), Err)?;
+/// Starts the private cluster, with the assignment's tables. Returns the base of its ports.
+pub(super) async fn prepare(private: &Context, assignment: &Assignment, scale: u32) -> Res<u16> {
+    let settings = up::Options {
+        port_base: Some(ANY_BASE),
+        timing_scale: Some(scale.max(TIMING_SCALE_MIN)),
+        set: vec!["files.mount=false".into()],
+    };
+    let up = up::up(private, &settings, None).await?;
+    up.out.map_or(Ok(()), Err)?;
 
     let mut session = SqlSession::open(&private.place, Slot::ALL[0]).await?;
     let task = &assignment.task;
@@ -155,12 +217,12 @@ async fn sweep(private: &Context, assignment: &Assignment, mut options: Options)
                 .map_err(|e| wrong(e.to_string()))?;
         }
     }
-    drop(session);
+    Ok(up.cluster.base)
+}
 
-    let scale = plait_control::cluster::timing_scale(&private.place, Slot::ALL[0]);
-    options.wait_limit *= scale;
-    options.command_limit *= scale;
-    match plait_sweep::sweep(private, &options).await {
+/// The inner error says why the solution could not be swept.
+async fn sweep(private: &Context, options: &Options) -> Res<Result<Swept, Fail>> {
+    match plait_sweep::sweep(private, options).await {
         Err(fail) if fail.code != Code::WrongState => Err(fail),
         swept => Ok(swept),
     }
@@ -168,17 +230,19 @@ async fn sweep(private: &Context, assignment: &Assignment, mut options: Options)
 
 /// The case's requests in the order of time, each with its connection and its answer.
 fn diagram(ctx: &Ctx, finding: &Finding) -> String {
+    let has_event = finding.sequence.iter().any(|it| it.event.is_some());
     let mut rows = Vec::new();
     for message in &finding.sequence {
         if message.skipped > 0 {
             rows.push(format!("{:33}({} more)", "", message.skipped));
         }
+        rows.extend(message.event.map(|event| ctx.say.bad(&format!("  {:>27}    {event}", "FAULT"))));
 
         let client = if message.run == 2 { "second order" } else { &message.client };
         let lane = format!("{client}, connection {}", message.lane);
         let answer = format!("<- {}", message.answer);
         rows.push(format!("  {lane:27} -> {}", message.request));
-        if message.is_failure {
+        if message.is_failure && !has_event {
             rows.push(ctx.say.bad(&format!("  {:>27} {answer}", "FAULT")));
         } else if message.answer != "ok" {
             rows.push(format!("{:30}{answer}", ""));
@@ -201,12 +265,16 @@ fn outcome(swept: &Result<Swept, Fail>) -> (bool, String) {
 }
 
 pub(super) async fn grade(ctx: &Ctx, args: &GradeArgs, labs: Option<&Path>) -> Res<ExitCode> {
-    let assignment = assignment::named(&args.lab, labs)?;
-    let options = options(&assignment, args)?;
+    let assignment = assignment::named(&args.program.lab, labs)?;
+    let transcript = Transcript::default();
+    let options = options(&assignment, args, transcript.clone())?;
 
     let step = ctx.say.step("grade", format!("injecting faults: {}", assignment.task.faults.join(", ")));
-    let swept =
-        on_private_cluster(ctx, async |private| Box::pin(sweep(private, &assignment, options)).await).await?;
+    let swept = on_private_cluster(ctx, async |private| {
+        prepare(private, &assignment, timing_scale(args.timing_scale)).await?;
+        Box::pin(sweep(private, &options)).await
+    })
+    .await?;
     step.done("");
 
     let (passed, reason) = outcome(&swept);
@@ -214,13 +282,19 @@ pub(super) async fn grade(ctx: &Ctx, args: &GradeArgs, labs: Option<&Path>) -> R
 
     let finding = swept.as_ref().ok().and_then(|swept| swept.findings.first());
     let cases = swept.as_ref().map_or(0, |swept| swept.counts.tried);
-    let document = json!({ "id": assignment.id, "passed": passed, "reason": reason, "cases": cases, "finding": finding });
+    let output = finding.map_or_else(|| transcript.lines(), |it| it.output.clone());
+    let document = json!({
+        "id": assignment.id, "passed": passed, "reason": reason, "cases": cases, "finding": finding, "output": output,
+    });
     ctx.say.result("lab-grade", document, || {
         let (sign, word) = if passed { (ctx.say.tick(), "Passed") } else { (ctx.say.cross(), "Not passed") };
         let mut parts = vec![
             ctx.say.strong(&say::wrap(&format!("{sign} {word}: {}.", reason.trim_end_matches('.')), width())),
         ];
         parts.extend(finding.map(|finding| diagram(ctx, finding)));
+        if !passed && !output.is_empty() {
+            parts.push(format!("The program's last lines of output:\n  {}", output.join("\n  ")));
+        }
         if reason.contains("No module named") {
             parts.push("The starters need two packages of Python: pip install pymysql redis".to_owned());
         }

@@ -16,7 +16,7 @@ static PENDING: AtomicU64 = AtomicU64::new(0);
 
 /// The signals that this process was started to ignore, as `nohup` does.
 #[derive(Clone, Copy)]
-pub(super) struct Ignored(u64);
+pub(crate) struct Ignored(u64);
 
 fn bit(signal: c_int) -> u64 {
     1 << (signal - 1)
@@ -56,7 +56,7 @@ fn handle(info: &libc::siginfo_t) {
     unsafe_code,
     reason = "tokio does not tell who has sent a signal, and std can't let a child ignore one"
 )]
-pub(super) fn start(
+pub(crate) fn start(
     mut command: Command,
     ignored: Ignored,
 ) -> io::Result<impl Future<Output = io::Result<ExitStatus>>> {

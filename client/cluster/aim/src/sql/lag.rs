@@ -18,6 +18,9 @@ use tokio::time::Instant;
 
 /// The replica catches up so long after its first stale answer.
 const LAG: Duration = Duration::from_secs(1);
+/// A long lag lasts for this time, and for so many stale answers.
+const LONG_LAG: Duration = Duration::from_secs(15);
+const LONG_LAG_READS: u32 = 4;
 /// A login begins with the client's capabilities and character set. They decide the form of each answer.
 const LOGIN_HEAD_BYTES: usize = 32;
 /// The place of the status flags in the packet that ends a result.
@@ -47,6 +50,7 @@ struct Replica {
     inbox: Inbox,
     terms: Terms,
     first_read: Option<Instant>,
+    reads: u32,
 }
 
 /// The payload of the row in the answer to a query for one value.
@@ -59,6 +63,13 @@ fn only_value(mut answer: &[u8]) -> Option<String> {
 }
 
 impl Replica {
+    /// Counts a read, and returns true if it is still to be stale.
+    fn lags(&mut self, is_long: bool) -> bool {
+        self.reads += 1;
+        let age = self.first_read.get_or_insert_with(Instant::now).elapsed();
+        if is_long { age <= LONG_LAG || self.reads <= LONG_LAG_READS } else { age <= LAG }
+    }
+
     async fn packet(&mut self) -> Option<Vec<u8>> {
         loop {
             match follow::packet_bytes(self.inbox.rest()) {
@@ -104,7 +115,7 @@ impl Replica {
 
     async fn open(address: SocketAddr, head: &[u8], login: &[String; 2]) -> Option<Replica> {
         let (node, terms) = (TcpStream::connect(address).await.ok()?, Terms::of_login(head)?);
-        let mut replica = Replica { node, inbox: Inbox::default(), terms, first_read: None };
+        let mut replica = Replica { node, inbox: Inbox::default(), terms, first_read: None, reads: 0 };
         replica.log_in(head, login).await?;
         replica.ask(&query("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")).await?;
         replica.ask(&query("START TRANSACTION WITH CONSISTENT SNAPSHOT")).await.map(|_| replica)
@@ -170,6 +181,10 @@ impl Tap<'_> {
         if !self.connection.origin.is_for_reader {
             return Ok(None);
         }
+        if request.ends_transaction || request.kind == Kind::Rollback || !self.session.is_in_transaction() {
+            self.session.has_stale_snapshot = false;
+        }
+
         let settings = &mut self.session.settings;
         if request.kind == Kind::Setup && request.verb == "SET" {
             settings.retain(|known| known != text);
@@ -180,9 +195,15 @@ impl Tap<'_> {
         let replica = self.connection.taps.lag.replica.borrow().clone();
         let Some(replica) = replica.filter(|_| request.kind == Kind::Read && !waits) else { return Ok(None) };
         let mut replica = replica.lock().await;
-        if replica.first_read.get_or_insert_with(Instant::now).elapsed() > LAG {
+        let is_long = self.connection.taps.in_sweep(|sweep| sweep.settings.lags_long) == Some(true);
+        if !replica.lags(is_long) && !self.session.has_stale_snapshot {
             return Ok(None);
         }
+
+        // At REPEATABLE READ, a transaction keeps its first snapshot after the replica has caught up.
+        let is_read_committed =
+            self.session.settings.iter().any(|it| it.to_ascii_lowercase().contains("committed"));
+        self.session.has_stale_snapshot = is_long && self.session.is_in_transaction() && !is_read_committed;
 
         let database =
             only_value(&self.run_own(terms, &query("SELECT DATABASE()")).await?.1).unwrap_or_default();

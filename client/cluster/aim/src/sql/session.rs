@@ -17,6 +17,8 @@ pub(super) struct Session {
     pub prepared: Prepared,
     /// The SET statements of a reader, each once.
     pub settings: Vec<String>,
+    /// True if a reader's transaction has got its snapshot from the lagging replica.
+    pub has_stale_snapshot: bool,
     has_written: bool,
     has_locked_rows: bool,
     locks: i32,
@@ -36,8 +38,12 @@ impl Session {
         self.status & flag != 0
     }
 
+    pub fn is_in_transaction(&self) -> bool {
+        self.has(status::IN_TRANS) || !self.has(status::AUTOCOMMIT)
+    }
+
     pub fn describe(&self, request: &mut Request, text: &str) {
-        let is_in_transaction = self.has(status::IN_TRANS) || !self.has(status::AUTOCOMMIT);
+        let is_in_transaction = self.is_in_transaction();
         let writes_rows = request.kind == Kind::Write && request.change != Change::Schema;
         let has_rows =
             self.has_written || self.has_locked_rows || writes_rows || request.kind == Kind::LockingRead;

@@ -37,7 +37,7 @@ fn texts(rows: Values) -> Rows {
     rows.iter().map(|row| row.iter().map(text).collect()).collect()
 }
 
-pub(super) fn quoted(name: &str) -> String {
+pub(crate) fn quoted(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
