@@ -378,7 +378,8 @@ impl<'a> Runner<'a> {
             sleep(waited / 10).await;
             self.stage.settle(ran.orders[0].number, true).await?;
         }
-        ran.is_quiet = self.stage.await_quiet(self.baseline.quiet).await?;
+        let quiet = if ran.is_quiet { self.baseline.quiet } else { self.baseline.quiet_after_fault };
+        ran.is_quiet = self.stage.await_quiet(quiet).await?;
         ran.requests = self.stage.proxy.read().await?.requests;
         Ok(true)
     }

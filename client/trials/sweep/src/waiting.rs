@@ -70,6 +70,8 @@ impl Runner<'_> {
             None | Some(Damage::Lost) if self.awaits_job(ran) && self.may_defer() => Duration::ZERO,
             None | Some(Damage::Lost) if self.awaits_job(ran) => self.options.wait_limit,
             Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
+            // A worker keeps looking at a job that it may not take yet.
+            None if self.baseline.has_queue && !ran.is_quiet => self.patience(Damage::Stuck),
             None if self.baseline.has_queue
                 && (ran.lacks_work || !ran.differences.is_empty() && !self.has_rules()) =>
             {
