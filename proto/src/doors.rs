@@ -62,7 +62,7 @@ pub static SENTINEL: Door =
 
 pub static CACHE_FRONT: Door = Door {
     name: "cache_front",
-    title: "cache front door",
+    title: "cache proxy",
     offset: 7,
     connections_max: 10_000,
     kind: Kind::PassedOn { to: &CACHE, ready: "/primaryz", refusal: redis_not_primary },
@@ -70,7 +70,7 @@ pub static CACHE_FRONT: Door = Door {
 
 pub static SQL_FRONT: Door = Door {
     name: "sql_front",
-    title: "SQL front door",
+    title: "SQL proxy",
     offset: 6,
     connections_max: 1024,
     kind: Kind::PassedOn { to: &SQL, ready: "/readyz", refusal: mysql_not_primary },

@@ -104,7 +104,7 @@ test("four clicks make a conflict, and the log shows the refused write with its 
   await press("Run B");
   await shows("#session-B .answer", "1 changed");
   await press("Commit A");
-  await shows("#session-A .answer:last-child", "committed as write");
+  await shows("#session-A .answer:last-child", "committed at seqno");
   await press("Commit B");
   await shows("#session-B .answer", "Error 1213");
   await shows("#refused", "from n2: 1 row of plait_seats. Refused: row 1 of plait_seats was written");
@@ -174,7 +174,7 @@ test("after the supervisor's restart the page reconnects, and no event is missin
     assert.ok(written.length < 400, "the page shows all events");
   });
   await shows("#events li", "n3is killed");
-  await press("Stories");
+  await press("Explanations");
 });
 
 test("the keyboard alone pauses a node, resumes it, picks a write and goes back in time", async () => {

@@ -202,7 +202,7 @@ test("a link replays to the same state on each host, and a branch leaves the old
   await press("Play");
   await shows("#session-A .transcript", "UPDATE plait_seats SET owner = CONCAT('Ada ', NOW()) ✓");
   const [link, last] = [await copiedLink(), await state()];
-  for (const tab of ["Stories", "Events", "Actions"]) await press(tab).then(() => assertReadable(page, `play-${tab.toLowerCase()}`));
+  for (const tab of ["Explanations", "Events", "Actions"]) await press(tab).then(() => assertReadable(page, `play-${tab.toLowerCase()}`));
   for (const host of HOSTS.toReversed()) {
     await visit(link, host);
     assert.deepEqual(await state(), last, host);

@@ -136,7 +136,7 @@ fn no_confirmed_write_is_lost_when_the_primary_dies() {
     });
     cluster.whole();
     for node in 1..=3 {
-        assert_eq!(missing(copy(&cluster, node), "0", &confirmed), 0, "n{node} lacks confirmed writes");
+        assert_eq!(missing(copy(&cluster, node), "0", &confirmed), 0, "n{node} lacks acknowledged writes");
     }
     cluster.note();
     cluster.down();
@@ -154,7 +154,7 @@ fn confirmed_writes_outlive_a_power_cut() {
     cluster.whole();
     writable(&cluster);
     assert!(confirmed.iter().sum::<u64>() >= 1000);
-    assert_eq!(missing(copy(&cluster, cluster.leader()), "0", &confirmed), 0, "confirmed writes are lost");
+    assert_eq!(missing(copy(&cluster, cluster.leader()), "0", &confirmed), 0, "acknowledged writes are lost");
     cluster.note();
     cluster.down();
 }

@@ -81,7 +81,7 @@ mod long {
         };
         assert!(read(&real["report"]).contains("MariaDB Galera"));
         let own_report = read(&ours["report"]);
-        assert!(own_report.contains("set on Plait") && !own_report.contains("promise less"));
+        assert!(own_report.contains("set on Plait") && !own_report.contains("guarantee less"));
         assert_eq!(read(&compared["report"]).matches("<iframe").count(), 2);
         assert!(is_gone());
         for end in [End::Signal(libc::SIGINT), KILL] {

@@ -79,7 +79,7 @@ fn damage_costs_only_its_chunk_and_the_tools_name_what_is_lost() {
             .ok_or(status.to_string())
     });
     assert_eq!(status["lost_files"], json!({ "files": 1, "paths": ["var/f7"] }));
-    assert!(!status["sentence"].as_str().unwrap().contains("nothing that was confirmed"), "{status}");
+    assert!(!status["sentence"].as_str().unwrap().contains("nothing that was acknowledged"), "{status}");
     for (node, (n, bytes)) in (1..=3).flat_map(|node| files.iter().enumerate().map(move |file| (node, file)))
     {
         match fs::read(path(&cluster, node, &format!("f{n}"))) {
@@ -259,7 +259,7 @@ fn the_tools_state_the_promise_in_force() {
     };
     for text in said(&cluster) {
         assert!(
-            text.contains("async in databases 1, 2") && !text.contains("nothing that was confirmed"),
+            text.contains("async in databases 1, 2") && !text.contains("nothing that was acknowledged"),
             "{text}"
         );
     }
@@ -267,7 +267,7 @@ fn the_tools_state_the_promise_in_force() {
     run(cluster.command(&[]).args(["cache", "CONFIG", "SET", "repl-ack", "quorum"]), WAIT_MAX).ok();
     wait::until("every database is quorum", WAIT_MAX, || {
         let sentence = cluster.status()["sentence"].to_string();
-        sentence.contains("nothing that was confirmed is lost").then_some(()).ok_or(sentence)
+        sentence.contains("nothing that was acknowledged is lost").then_some(()).ok_or(sentence)
     });
     cluster.down();
     ["galera_compat", "cache.classic", "files.classic"].into_iter().for_each(|key| cluster.set(key, "on"));
@@ -275,9 +275,9 @@ fn the_tools_state_the_promise_in_force() {
     for text in said(&cluster).into_iter().chain([http(&cluster, 1, "/readyz")]) {
         assert!(
             text.contains("galera_compat: lost updates")
-                && text.contains("classic: confirmed writes can be lost"),
+                && text.contains("classic: acknowledged writes can be lost"),
             "{text}"
         );
-        assert!(!text.contains("nothing that was confirmed") && !text.contains(" none "), "{text}");
+        assert!(!text.contains("nothing that was acknowledged") && !text.contains(" none "), "{text}");
     }
 }

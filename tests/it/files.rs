@@ -235,7 +235,7 @@ fn close(file: File) -> std::io::Result<()> {
 fn assert_files(directory: &Path, count: u64) {
     for number in 0..count {
         let found = fs::read_to_string(directory.join(number.to_string()));
-        assert_eq!(found.ok(), Some(format!("file {number}")), "{count} were confirmed");
+        assert_eq!(found.ok(), Some(format!("file {number}")), "{count} were acknowledged");
     }
 }
 

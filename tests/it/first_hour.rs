@@ -211,7 +211,7 @@ fn the_prompt_edits_lines(cluster: &Cluster) {
     for (typed, awaited) in [("", ""), ("SELECT 6 * 7;\r", "42"), ("\x1b[A\x7f1;\r", "426")] {
         keys.write_all(typed.as_bytes()).expect("it reads");
         let mut seen = String::new();
-        while !seen.split_once(awaited).is_some_and(|(_, rest)| rest.contains("front door> ")) {
+        while !seen.split_once(awaited).is_some_and(|(_, rest)| rest.contains("proxy> ")) {
             let mut byte = [0];
             screen.read_exact(&mut byte).unwrap_or_else(|_| panic!("no {awaited} and prompt in {seen:?}"));
             seen.push(byte[0].into());

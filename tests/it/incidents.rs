@@ -30,7 +30,7 @@ const SECTIONS: &[(&str, Outcome, Outcome)] = &[
     ("A split brain", Some(&["split brain", "equal after"]), None),
     (
         "All nodes crash",
-        Some(&["a crash of all nodes loses confirmed writes", "the database lacks them"]),
+        Some(&["a crash of all nodes loses acknowledged writes", "the database lacks them"]),
         None,
     ),
     ("Requests queue", Some(&["waited"]), Some(&["waited"])),

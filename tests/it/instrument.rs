@@ -311,7 +311,7 @@ fn check(cluster: &Cluster, kind: &Kind, more: impl IntoIterator<Item = Vec<Chan
     }
 
     println!("{count:?}");
-    assert!(10 * count.judged >= 9 * count.readings, "too few readings were judged: {count:?}");
+    assert!(10 * count.judged >= 9 * count.readings, "too few readings were checked: {count:?}");
     assert!(count.hidden > 0, "a judgement from the servers' states alone would pass too: {count:?}");
 }
 

@@ -73,7 +73,8 @@ fn sit(learner: &Learner, id: &str) {
     let solved = learner.plait(&["lab", "solve"]).ok();
     if id == "20-no-spare" {
         assert!(
-            solved.out.contains("finish the rotation: plait rotate") && !solved.out.contains("plait down"),
+            solved.out.contains("finish the rolling restart: plait rotate")
+                && !solved.out.contains("plait down"),
             "{solved}"
         );
     }

@@ -144,7 +144,7 @@ fn the_cache_is_linearizable_while_nodes_are_killed() {
     let words: Vec<&str> = words.split(' ').chain(out.to_str()).collect();
     let ran = live(&cluster, &words);
     cluster.note();
-    assert_eq!(ran.ok().out.matches("keeps the promises of linearizable").count(), 2);
+    assert_eq!(ran.ok().out.matches("keeps the guarantees of linearizable").count(), 2);
     cluster.down();
 }
 

@@ -127,7 +127,7 @@ fn a_confirmed_row_outlives_the_damage_of_one_copy() {
     let refused: Ran = cluster.plait(&["sql", "n3", "-e", "SELECT COUNT(*) FROM t"]);
     assert!(
         refused.code != Some(0) && refused.err.contains("1047"),
-        "it lacks what was confirmed: {refused}"
+        "it lacks what was acknowledged: {refused}"
     );
     let _may_be_refused = cluster.plait(&["start", "n1"]);
     wait::until("n2 is taken in again", Duration::from_secs(60), || {

@@ -84,6 +84,6 @@ fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
     );
     let operations = large["operations"].as_array().expect("a list");
     assert!(operations.iter().all(|op| op["asked"] != "Request" && op["asked"] != "Request, reads only"));
-    assert!(large["stories"][0]["safe"][0].to_string().contains("not judged valid"), "{}", large["stories"]);
+    assert!(large["stories"][0]["safe"][0].to_string().contains("not found valid"), "{}", large["stories"]);
     std::fs::remove_dir_all(dir).expect("it is ours");
 }

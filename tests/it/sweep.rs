@@ -56,7 +56,7 @@ const FAULTY: [(&str, &str, &str, &str); 8] = [
         "unchecked-commit",
         "lost",
         "the connection is lost before `COMMIT` of `INSERT INTO orders (name) VALUES (?)`",
-        "confirmed the order",
+        "acknowledged the order",
     ),
     ("guarded", "lost", "the answer to `SET seen:? NX` is lost", "the server had done it"),
     (

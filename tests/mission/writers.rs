@@ -62,7 +62,7 @@ impl Writers {
     fn write(&self, ledger: &Mutex<Ledger>, mut attempt: impl FnMut(u64) -> Outcome) {
         let mut item = 0;
         while !self.have_ended.load(Relaxed) {
-            wait::until("a write is confirmed", WAIT_MAX, || {
+            wait::until("a write is acknowledged", WAIT_MAX, || {
                 item += 1;
                 let outcome = attempt(item);
                 let mut ledger = ledger.lock().unwrap();
@@ -87,7 +87,7 @@ impl Writers {
         let counts =
             || [&self.sql, &self.cache, &self.files].map(|ledger| ledger.lock().unwrap().confirmed.len());
         let before = counts();
-        wait::until("SQL, the cache and the files confirm writes", WAIT_MAX, || {
+        wait::until("SQL, the cache and the files acknowledge writes", WAIT_MAX, || {
             let now = counts();
             let go_on = now.iter().zip(before).all(|(now, before)| *now >= before + ENOUGH);
             if go_on { Ok(()) } else { Err(format!("{before:?} before, and {now:?} now")) }
@@ -109,7 +109,7 @@ impl Writers {
 impl Ledger {
     fn check(&self, place: &str, found: BTreeSet<u64>) {
         let lost: Vec<_> = self.confirmed.difference(&found).collect();
-        assert!(lost.is_empty(), "{place} lacks confirmed writes: {lost:?}");
+        assert!(lost.is_empty(), "{place} lacks acknowledged writes: {lost:?}");
 
         let done: Vec<_> = self.refused.intersection(&found).collect();
         assert!(done.is_empty(), "{place} has refused writes: {done:?}");

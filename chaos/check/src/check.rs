@@ -152,7 +152,7 @@ fn for_objects(txns: &Txns, model: Model) -> Result<Model, Bad> {
     if model.name() != "linearizable" {
         return Err(Bad::new(
             1,
-            format!("{} is not judged for transactions; ask for a transactional model", model.name()),
+            format!("{} is not checked for transactions; ask for a transactional model", model.name()),
         ));
     }
     match txns.all.iter().find(|t| t.mops.len() > 1) {

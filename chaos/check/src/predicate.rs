@@ -193,7 +193,10 @@ fn take(line: &Line, value: Value) -> Result<Option<Vec<Raw>>, Bad> {
             (Some("r"), Some(k), v) => Raw::Read(key(k), knows.then(|| v.unwrap_or(Value::Nil))),
             (Some("rp"), Some(condition), found) => {
                 if fits(&condition, &Value::Int(0)).is_none() {
-                    return Err(bad(format!("{} is no condition that this judge knows", short(&condition))));
+                    return Err(bad(format!(
+                        "{} is no condition that this checker knows",
+                        short(&condition)
+                    )));
                 }
                 let found = match (found, knows) {
                     (_, false) => None,

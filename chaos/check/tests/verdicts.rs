@@ -96,7 +96,7 @@ fn verdicts(workload: Workload, text: &str) -> Vec<(Model, Verdict)> {
 fn holds(workload: Workload, draws: &[Draw]) -> Result<(), TestCaseError> {
     let text = history(workload, draws);
     let all = verdicts(workload, &text);
-    prop_assert!(!all.is_empty(), "no model can be judged:\n{}", text);
+    prop_assert!(!all.is_empty(), "no model can be checked:\n{}", text);
     for (model, verdict) in &all {
         if verdict.valid == Valid::No {
             let told = verdict.anomalies.iter().any(|a| model.forbids(a.name) && !a.operations.is_empty());

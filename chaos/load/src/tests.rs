@@ -308,7 +308,7 @@ fn an_audit_finds_each_way_in_which_an_answer_can_be_false() {
         assert!(wrong.iter().any(|why| why.contains(what)), "{what}: {wrong:?}");
     };
     let lost = |seen: &mut Value| _ = seen["transfers"].as_array_mut().expect("a list").pop();
-    finds(&*audit, spoilt(&lost), "1 confirmed transfers are missing");
+    finds(&*audit, spoilt(&lost), "1 acknowledged transfers are missing");
     let moved = |seen: &mut Value| {
         let of = |seen: &Value, id: &str| seen["balances"][id].as_i64().expect("a balance");
         (seen["balances"]["0"], seen["balances"]["1"]) =

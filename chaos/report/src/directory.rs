@@ -27,6 +27,13 @@ fn name_clients(operations: &mut [Value], document: &Value) {
     };
     for op in operations.iter_mut().filter(|_| clients > 0) {
         op["client"] = json!(op["process"].as_u64().map(|process| process % processes % clients));
+
+        // A load has one more process for each node, which checks its state meanwhile.
+        let reader =
+            op["client"].as_u64().zip(document["clients"].as_u64()).filter(|(client, all)| client >= all);
+        if reader.is_some() {
+            op["is_checker"] = true.into();
+        }
     }
 }
 

@@ -84,7 +84,7 @@ pub fn add(data: &mut Value) {
         let mut story = plait_story::tell(&faults, at, &events, has_all.then(|| answers(data, &faults[at])));
         if causes.contains(&faults[at]) {
             story.safe =
-                vec!["This run breaks a promise. The same run without this fault breaks none.".to_owned()];
+                vec!["This run breaks a guarantee. The same run without this fault breaks none.".to_owned()];
         }
         story
     };

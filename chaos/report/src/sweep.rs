@@ -128,7 +128,7 @@ fn cell(case: Option<&Value>, findings: &[Value]) -> String {
     let shown = match (case["fate"].as_str().unwrap_or_default(), number) {
         (_, Some(number)) => format!("<a href=\"#finding-{number}\">✘ finding {number}</a>"),
         ("sound", _) => "✔".to_owned(),
-        ("unconfirmed", _) => "✔ unconfirmed".to_owned(),
+        ("unconfirmed", _) => "✔ stored".to_owned(),
         ("differs", _) => "<a href=\"#effects\">≠ differs</a>".to_owned(),
         ("not-reached", _) => "? not reached".to_owned(),
         ("left-out", _) => "–".to_owned(),

@@ -7,7 +7,7 @@ use crate::tell::{Answers, RECOVERY_US, Story, between, span};
 /// The name of the events that the keepers of the real servers write.
 pub const EVENT: &str = "server_changed";
 const SENTENCES_MAX: usize = 24;
-const NO_PROMISE: &str = "None of Plait's promises holds for the real servers.";
+const NO_PROMISE: &str = "None of Plait's guarantees holds for the real servers.";
 /// The last part of each unit's name, and the server whose events tell of it.
 const SERVERS: [(&str, &str); 5] = [
     ("galera", "Galera"),
@@ -53,7 +53,7 @@ fn losses(events: &[Event]) -> Vec<String> {
         ),
         (
             any("text", "as the new primary"),
-            "Redis confirms a write before a replica has it. The writes that only the old primary had are lost.",
+            "Redis acknowledges a write before a replica has it. The writes that only the old primary had are lost.",
         ),
         (
             any("trouble", "bootstrap"),
@@ -87,7 +87,11 @@ pub(crate) fn retell(
             "none" => "nowhere, because no node was ready".to_owned(),
             to => format!("to {to}"),
         };
-        format!("After {}, the {} led {target}.", span(it.wall_us - story.from_us), it.fact("door"))
+        format!(
+            "After {}, the {} led {target}.",
+            span(it.wall_us - story.from_us),
+            it.fact("door").replace("front door", "proxy")
+        )
     };
     story.noticed =
         own.iter().filter(|event| event.name == "front_door_moved").take(SENTENCES_MAX).map(moved).collect();
@@ -114,7 +118,7 @@ pub(crate) fn add(mut story: Story, all: &[Event], own: &[Event]) -> Story {
     let has_redis = all.iter().any(|event| event.name == EVENT && event.fact("server") == "Redis");
     for part in [&mut story.concluded, &mut story.noticed, &mut story.safe] {
         let (doors, mut own): (Vec<String>, Vec<String>) =
-            part.drain(..).partition(|it| it.contains("front door"));
+            part.drain(..).partition(|it| it.contains("proxy"));
         own.retain(|it| !(has_redis && it.contains("cache")));
         part.extend(doors);
         if !own.is_empty() {

@@ -101,8 +101,11 @@ fn cluster(event: &Event) -> Option<String> {
         "attached" => "is attached to this machine: plait attach".into(),
         "detached" => "is detached from this machine".into(),
         "front_door_moved" => match fact("to") {
-            "none" => format!("has no ready node, so the {} leads nowhere", fact("door")),
-            to => format!("points the {} at {to}", fact("door")),
+            "none" => format!(
+                "has no ready node, so the {} leads nowhere",
+                fact("door").replace("front door", "proxy")
+            ),
+            to => format!("points the {} at {to}", fact("door").replace("front door", "proxy")),
         },
         "backup_stored" => format!("has stored the backup {}: plait backup create", fact("id")),
         "restored" => format!("is restored from the backup {}: plait backup restore", fact("id")),
@@ -202,13 +205,13 @@ fn lease(event: &Event) -> Option<String> {
             format!("gives {slot} no lease for the {service}, because {slot} {why}")
         }
         "predecessor_awaited" => {
-            format!("confirms no write to the {service} until the former leader's leases have expired")
+            format!("acknowledges no write to the {service} until the former leader's leases have expired")
         }
         "death_proved" => {
             format!("no longer waits for the lease of {}, whose process has certainly ended", fact("slot"))
         }
         "lease_broken" => {
-            format!("had a lease although it lacks confirmed writes of the {service}; this is a defect")
+            format!("had a lease although it lacks acknowledged writes of the {service}; this is a defect")
         }
         _ => return None,
     })
@@ -318,7 +321,7 @@ fn service(event: &Event) -> Option<String> {
         "cache_primary" => format!("is the primary of the cache (term {})", fact("term")),
         "cache_writes_lost" => format!(
             "has lost {} of the cache, listed in its file discarded-{}",
-            event.counted("writes", "confirmed async write"),
+            event.counted("writes", "acknowledged async write"),
             fact("term")
         ),
         "cache_client_too_slow" => {

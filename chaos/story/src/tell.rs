@@ -25,7 +25,7 @@ impl Answers {
     pub(crate) fn sentence(self) -> String {
         let Answers { confirmed, refused, unknown, .. } = self;
         format!(
-            "Of the operations in that time, {confirmed} were confirmed, {refused} refused, and {unknown} had no known outcome."
+            "Of the operations in that time, {confirmed} were acknowledged, {refused} refused, and {unknown} had no known outcome."
         )
     }
 }
@@ -326,11 +326,11 @@ impl Scene<'_> {
         let confirms = named(self.during, "cache_primary").next().filter(|_| self.hits_leader());
         if self.left().len() < 2 {
             all.push(
-                "Without a majority, no write to the database or the files could be confirmed.".to_owned(),
+                "Without a majority, no write to the database or the files could be acknowledged.".to_owned(),
             );
         } else if let Some(e) = confirms {
             all.push(format!(
-                "Writes waited for about {}, because {} confirmed none until the old leases had expired.",
+                "Writes waited for about {}, because {} acknowledged none until the old leases had expired.",
                 self.since(e),
                 e.who
             ));
@@ -338,7 +338,7 @@ impl Scene<'_> {
         let mut doors = named(self.during, "front_door_moved");
         if let Some(e) = doors.rfind(|e| e.fact("door").starts_with("SQL") && e.fact("to") != "none") {
             all.push(format!(
-                "After {}, the SQL front door led new connections to {}.",
+                "After {}, the SQL proxy led new connections to {}.",
                 self.since(e),
                 e.fact("to")
             ));
@@ -361,7 +361,7 @@ impl Scene<'_> {
             });
         }
         for e in self.lost() {
-            let writes = counted(e.fact("writes").parse().unwrap_or_default(), "confirmed write");
+            let writes = counted(e.fact("writes").parse().unwrap_or_default(), "acknowledged write");
             all.push(format!("{} had to undo {writes} of the cache.", e.who));
         }
         let is_ended = self.during.iter().any(|event| self.it.has_ended(event));
@@ -388,19 +388,19 @@ impl Scene<'_> {
     fn safe(&self, answers: Option<Answers>) -> Vec<String> {
         if answers.is_some_and(|answers| !answers.valid) {
             return vec![
-                "This run was not judged valid. That does not show that this fault is the cause.".to_owned(),
+                "This run was not found valid. That does not show that this fault is the cause.".to_owned(),
             ];
         }
         let mut all = vec![match self.it.kind {
             Kind::Clock => "The log, not a clock, decides the order of writes, and leases use a clock that is never set. Only the dates and times that SQL takes from that clock are wrong.",
-            Kind::PowerOff => "A write is confirmed only after two disks have synced it, so a power cut loses no confirmed row or file.",
-            Kind::FullDisk => "A node confirms only what its disk has stored. It ends when the disk refuses a write, and later goes on from what is on the disk.",
-            _ if self.left().len() < 2 => "A node without a majority refuses requests, so the copies can't come to contradict each other. Confirmed rows and files stay on two disks.",
-            Kind::Down => "Each confirmed row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
-            Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can't confirm any write.",
-            Kind::SlowDisk => "A write is still confirmed only when two disks have it. It need not wait for a slow follower, and a slow leader asks another node to lead.",
+            Kind::PowerOff => "A write is acknowledged only after two disks have synced it, so a power cut loses no acknowledged row or file.",
+            Kind::FullDisk => "A node acknowledges only what its disk has stored. It ends when the disk refuses a write, and later goes on from what is on the disk.",
+            _ if self.left().len() < 2 => "A node without a majority refuses requests, so the copies can't come to contradict each other. Acknowledged rows and files stay on two disks.",
+            Kind::Down => "Each acknowledged row and file is on two disks, so the remaining nodes have it, and only a node that has it can be elected.",
+            Kind::CutOff | Kind::Frozen => "A write needs two disks, so one node alone can't acknowledge any write.",
+            Kind::SlowDisk => "A write is still acknowledged only when two disks have it. It need not wait for a slow follower, and a slow leader asks another node to lead.",
             Kind::Aimed => "The servers have lost nothing. Whether an order is lost or doubled depends on what the application does next.",
-            Kind::Links | Kind::Server | Kind::Other => "A write is confirmed only when two disks have it, however late or often its messages arrive.",
+            Kind::Links | Kind::Server | Kind::Other => "A write is acknowledged only when two disks have it, however late or often its messages arrive.",
         }.to_owned()];
         if self.runs_with("reads_locally") {
             all.push(
@@ -408,12 +408,12 @@ impl Scene<'_> {
                     .to_owned(),
             );
         } else if matches!(self.it.kind, Kind::CutOff | Kind::Frozen) {
-            all.push("The other nodes confirm new writes only after the absent node's lease has expired, so that node never answers with old data.".to_owned());
+            all.push("The other nodes acknowledge new writes only after the absent node's lease has expired, so that node never answers with old data.".to_owned());
         }
         if self.runs_with("cache_classic") {
-            all.push("But the cache is classic, like Redis: a primary that is cut off goes on confirming writes, and loses them.".to_owned());
+            all.push("But the cache is classic, like Redis: a primary that is cut off goes on acknowledging writes, and loses them.".to_owned());
         } else if !self.lost().is_empty() || self.hits_leader() {
-            all.push("The cache's async databases are the exception: they confirm a write before it is replicated, so they can lose their latest writes.".to_owned());
+            all.push("The cache's async databases are the exception: they acknowledge a write before it is replicated, so they can lose their latest writes.".to_owned());
         }
         all
     }

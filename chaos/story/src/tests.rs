@@ -48,9 +48,9 @@ fn a_cut_of_the_leader_is_a_few_sentences() {
     assert_eq!(
         story.noticed,
         [
-            "Writes waited for about 0.68 s, because n2 confirmed none until the old leases had expired.",
+            "Writes waited for about 0.68 s, because n2 acknowledged none until the old leases had expired.",
             "n1 refused 3 requests, and could not tell the outcome of 1 write.",
-            "n1 had to undo 35 confirmed writes of the cache.",
+            "n1 had to undo 35 acknowledged writes of the cache.",
         ]
     );
     assert!(story.safe.concat().contains("async"));
@@ -151,7 +151,7 @@ fn no_story_promises_what_the_run_or_its_mode_does_not_keep() {
     let safe = stories(&all)[0].safe.concat();
     assert!(safe.contains("can answer with old data") && !safe.contains("never"), "{safe}");
     let invalid = tell(&incidents(&all), 0, &all, Some(Answers::default()));
-    assert!(matches!(&invalid.safe[..], [one] if one.contains("not judged valid")));
+    assert!(matches!(&invalid.safe[..], [one] if one.contains("not found valid")));
 }
 
 #[test]

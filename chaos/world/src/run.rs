@@ -147,17 +147,17 @@ pub fn last_panic() -> String {
 fn weakness(attempts: u64, counts: &Counts, effects: usize) -> Option<String> {
     if attempts < ATTEMPTS_MIN {
         return Some(format!(
-            "{attempts} transactions were attempted, and the profile promises {ATTEMPTS_MIN}"
+            "{attempts} transactions were attempted, and the profile requires {ATTEMPTS_MIN}"
         ));
     }
     if counts.calm_yes * 100 < counts.calm * CALM_YES_PERCENT_MIN {
         return Some(format!(
-            "{} of {} transactions in calm times were confirmed, and the profile promises {CALM_YES_PERCENT_MIN} %",
+            "{} of {} transactions in calm times were acknowledged, and the profile requires {CALM_YES_PERCENT_MIN} %",
             counts.calm_yes, counts.calm
         ));
     }
     (effects < EFFECTS_MIN)
-        .then(|| format!("{effects} faults had an effect, and the profile promises {EFFECTS_MIN}"))
+        .then(|| format!("{effects} faults had an effect, and the profile requires {EFFECTS_MIN}"))
 }
 
 /// A defect of the simulator itself. A run with such a defect has no verdict.

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const TEXT: &str = "plait-chaos: there is not enough memory
   why:  the system has refused more; a history needs about ten times the size of its file
-  next: raise the limit that `ulimit -v` shows, or judge a part of the history
+  next: raise the limit that `ulimit -v` shows, or check a part of the history
 ";
 const JSON: &str = r#"{"schema":"plait.error/1","code":5,"what":"there is not enough memory","why":"the system has refused more","next":["raise the limit that `ulimit -v` shows, or judge a part of the history"]}
 "#;

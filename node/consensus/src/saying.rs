@@ -49,7 +49,7 @@ impl Message {
             Message::Stable { room, index } => (
                 "stable",
                 format!(
-                    "All who may read the {} have applied entry {index}, so you may confirm it.",
+                    "All who may read the {} have applied entry {index}, so you may acknowledge it.",
                     of(room)
                 ),
             ),

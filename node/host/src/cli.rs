@@ -338,7 +338,7 @@ fn run(mut config: Config, lifeline: bool) -> Exit {
         Ok(files) if smaller => tracing::warn!(
             files,
             sql_connections_max = host.connections_max["sql"],
-            "the doors take fewer connections than configured, since few open files are allowed (`ulimit -Hn`)"
+            "the listeners take fewer connections than configured, since few open files are allowed (`ulimit -Hn`)"
         ),
         Ok(_) => {}
     }

@@ -162,7 +162,7 @@ impl Scrape<'_> {
             (
                 "cache_writes_lost_total",
                 s.cache.lost,
-                "writes to async databases that were confirmed and lost",
+                "writes to async databases that were acknowledged and lost",
             ),
         ];
         for (name, value, help) in counters {

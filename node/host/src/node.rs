@@ -381,7 +381,7 @@ pub(crate) fn serve_routes<N: Net>(server: Router, door: Door<N>, tasks: &mut Jo
     let connections = door.connections();
     task::spawn_in(tasks, async move {
         if let Err(error) = server.serve_with_incoming(connections).await {
-            tracing::error!(%error, "a door for gRPC or HTTP closed");
+            tracing::error!(%error, "a listener for gRPC or HTTP closed");
         }
     });
 }

@@ -80,7 +80,7 @@ fn newest_log(
     let Some((slot, mut newest)) = logs.pop() else { return Err(Error::Unusable(told.join("; "))) };
     if logs.is_empty() && !accept_loss {
         let told = told.join("; ");
-        return Err(Error::NoMajority(format!("{told}. One node alone may lack confirmed writes")));
+        return Err(Error::NoMajority(format!("{told}. One node alone may lack acknowledged writes")));
     }
     for (other, log) in logs {
         if !newest.has_committed_of(&log) {

@@ -169,7 +169,7 @@ fn productions_own_files_start_and_their_promises_are_told() {
     let Some(cluster) = start("real-production", &["--my-cnf", &my_cnf, "--sentinel-conf", &sentinel]) else {
         return;
     };
-    assert!(cluster.plait(&["status"]).ok().out.contains("a crash of all nodes loses confirmed writes"));
+    assert!(cluster.plait(&["status"]).ok().out.contains("a crash of all nodes loses acknowledged writes"));
 
     let (typo, before) = (write("typo.cnf", b"[mysqld]\nmax_conections=5\n"), cluster.process(2));
     assert!(cluster.plait(&["up", "--my-cnf", &typo]).refused(2).err.contains("max_conections"));

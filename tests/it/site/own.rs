@@ -237,7 +237,7 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
         ["site", "drill", "n3/nginx", "--fault", "stop", "--urls", "pages.txt", "--command", buy, "--orders"];
     site.drill(&[&drill[2..], &["SELECT who FROM orders"]].concat());
     let lost = site.plait(&[&drill[..], &["SELECT who FROM orders WHERE id = 0"]].concat());
-    assert!(lost.code == Some(1) && lost.out.contains("confirmed orders lost"), "{lost}");
+    assert!(lost.code == Some(1) && lost.out.contains("acknowledged orders lost"), "{lost}");
     site.plait(&["site", "drill", "--url", "http://example.com/"]).refused(2);
     site.plait(&["kill", "n2/phq"]).refused(2);
     site.plait(&["kill", "network"]).refused(6);

@@ -33,7 +33,7 @@ fn a_command_that_does_not_work_is_refused() {
     let cluster = shop("sweep-limits");
 
     refused(sweep(&cluster, "echo no basket; exit 3", &[]), 6, "exit code 3: no basket");
-    refused(sweep(&cluster, "true", &[]), 6, "confirmed, but not stored");
+    refused(sweep(&cluster, "true", &[]), 6, "acknowledged, but not stored");
     refused(sweep(&cluster, "true", &["--before", "false"]), 6, "--before does not work");
     refused(sweep(&cluster, "true", &["--check", "SELECT 1"]), 6, "a check fails before any order");
     refused(sweep(&cluster, "true", &["--check", "SELEC 1"]), 2, "the query `SELEC 1` fails");

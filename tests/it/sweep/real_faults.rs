@@ -143,7 +143,7 @@ fn lost_write(cluster: &Cluster) {
 
     assert!(!has_list(cluster, "cut"));
     let finding = verdict(&sweep(cluster, "push", &["--lost-writes"]), 1)["findings"][0].take();
-    assert_eq!(finding["outcome"], "the order is confirmed, but not stored");
+    assert_eq!(finding["outcome"], "the order is acknowledged, but not stored");
 }
 
 #[test]

@@ -295,7 +295,7 @@ impl Audit for Books {
         if let Some(first) = missing.first() {
             wrong.insert(
                 0,
-                format!("{} confirmed transfers are missing, the first is {first}", missing.len()),
+                format!("{} acknowledged transfers are missing, the first is {first}", missing.len()),
             );
         }
         let undone: Vec<&u64> = self.no.intersection(&there).collect();

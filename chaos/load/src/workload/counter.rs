@@ -130,7 +130,7 @@ impl Audit for Sum {
     fn look(&self, confirmed: i64, seen: &Value) -> Result<(), String> {
         match seen.as_i64() {
             Some(seen) if seen >= confirmed => Ok(()),
-            _ => Err(format!("it shows {seen}, and {confirmed} was confirmed before the read began")),
+            _ => Err(format!("it shows {seen}, and {confirmed} was acknowledged before the read began")),
         }
     }
 
@@ -139,7 +139,7 @@ impl Audit for Sum {
         match seen.as_i64() {
             Some(sum) if sum < self.yes => {
                 vec![format!(
-                    "confirmed additions of {} are lost: the counters add up to {sum}, and {} was confirmed",
+                    "acknowledged additions of {} are lost: the counters add up to {sum}, and {} was acknowledged",
                     self.yes - sum,
                     self.yes
                 )]

@@ -31,6 +31,7 @@ function readRun(raw) {
     id: o.id ?? `?${place}`,
     client: word(o.client ?? o.process) || "?",
     process: word(o.process),
+    isChecker: o.is_checker === true,
     node: word(o.node),
     workload: word(o.workload),
     f: word(o.f),
@@ -66,7 +67,7 @@ function readRun(raw) {
     of: list(of),
   }));
   messages.sort((a, b) => a.at - b.at);
-  const violations = records(data.violations).map((v) => ({ invariant: word(v.invariant), at: number(v.at_ms), what: word(v.what) }));
+  const violations = records(data.violations).map((v) => ({ invariant: word(v.invariant), at: number(v.at_ms), what: word(v.what), operations: records(v.operations) }));
 
   let from = number(data.from_ms) ?? Infinity, to = number(data.to_ms) ?? -Infinity;
   const see = (t) => {
@@ -91,6 +92,8 @@ function readRun(raw) {
   messages.forEach((m) => (meet(m.from), meet(m.to)));
   faults.forEach((f) => f.nodes.forEach(meet));
   const clients = [...new Set(operations.map((o) => o.client))].sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+
+  const checkers = new Set(operations.filter((o) => o.isChecker).map((o) => o.client));
 
   // Where the answer never came, the bar goes on until the same client does something else.
   const next = new Map();
@@ -132,7 +135,7 @@ function readRun(raw) {
   }));
   return {
     title: word(data.title), source: word(data.source), command: word(data.command), covers: word(data.covers), leftOut: records([data.left_out])[0] ?? {},
-    verdicts, violations, from, to, nodes, clients, operations, byOp, faults, events, messages, anomalies, outages,
+    verdicts, violations, from, to, nodes, clients, checkers, operations, byOp, faults, events, messages, anomalies, outages,
     stories: records(data.stories),
     moments: moments(operations, faults, events, violations, anomalies),
   };

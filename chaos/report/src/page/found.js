@@ -189,10 +189,10 @@ function makeFound(run, box, diagram) {
       const width = Math.min((run.to - run.from) * 0.02, 400);
       diagram.show(v.at - width * 0.8, v.at + width * 0.2);
     };
-    box.append(el("h3", {}, run.anomalies.length ? "Promises that the judge saw broken" : "A promise was broken"),
+    box.append(el("h3", {}, run.anomalies.length ? "Guarantees that were broken" : "A guarantee was broken"),
       el("ul", { class: "violations" }, run.violations.map((v) => el("li", {},
         el("strong", {}, v.invariant), v.at === null ? "" : ` at ${seconds(v.at)}`, ": ", v.what,
-        INVARIANTS[v.invariant] ? el("p", { class: "promise" }, "The promise: ", INVARIANTS[v.invariant]) : "",
+        INVARIANTS[v.invariant] ? el("p", { class: "promise" }, "The guarantee: ", INVARIANTS[v.invariant]) : "",
         v.at === null ? "" : el("button", { type: "button", onclick: () => go(v) }, "Show it")))));
   }
   if (run.source === "simulated" && run.violations.length && run.faults.length > 3) {
@@ -200,7 +200,7 @@ function makeFound(run, box, diagram) {
   }
   if (!run.anomalies.length && !run.violations.length) {
     const unknown = run.verdicts.some((v) => v.valid !== true) || !run.verdicts.length;
-    box.append(el("p", {}, unknown ? "No anomaly was found; but see the verdict above, which is not that everything is well." : "No anomaly: no answer contradicts what was promised."));
+    box.append(el("p", {}, unknown ? "No anomaly was found; but see the verdict above, which is not that everything is well." : "No anomaly: no answer contradicts the guarantees."));
   }
   // The name of an operation in the chosen anomaly, if it is one of it.
   const nameOf = (op) => ops.get(op);

@@ -56,7 +56,7 @@ const ANOMALIES = {
 
 // What the simulator's own judge looks at, beside the histories.
 const INVARIANTS = {
-  ack: "A yes is said only when a majority of disks has the write and the answering node has applied it.",
+  ack: "A write is acknowledged only when a majority of disks has the write and the answering node has applied it.",
   chain: "What two nodes hold at the same position of the log is the same, and they came there the same way.",
   commit: "Positions in the log only go forward, and nothing is applied that is not committed.",
   count: "A counter is never stale, never goes back, and never runs ahead.",

@@ -16,14 +16,14 @@ function overall() {
       return ["false", `Invalid: ${kinds.slice(0, 3).join(", ")}${kinds.length > 3 ? " and more" : ""}.${models ? ` These answers break ${models}.` : ""}`];
     }
     const v = run.violations[0];
-    if (v) return ["false", `Invalid: the promise “${v.invariant}” was broken${v.at === null ? "" : ` at ${seconds(v.at)}`}.`];
-    return ["false", `Invalid: ${bad[0].why || `the answers break ${models || "what was promised"}`}.`];
+    if (v) return ["false", `Invalid: the guarantee “${v.invariant}” was broken${v.at === null ? "" : ` at ${seconds(v.at)}`}.`];
+    return ["false", `Invalid: ${bad[0].why || `the answers break ${models || "the guarantees"}`}.`];
   }
   const open = run.verdicts.find((v) => v.valid === "unknown");
-  if (open) return ["unknown", `Unknown: ${open.why || "the run cannot be judged"}.`.replace(/\.\.$/, ".")];
+  if (open) return ["unknown", `Unknown: ${open.why || "the run cannot be checked"}.`.replace(/\.\.$/, ".")];
   if (!run.verdicts.length) return ["unknown", "Unknown: this report holds no verdict."];
   const models = [...new Set(run.verdicts.map((v) => v.model).filter(Boolean))];
-  return ["true", `Valid: no answer contradicts ${models.length ? models.join(" or ") : "what was promised"}.`];
+  return ["true", `Valid: no answer contradicts ${models.length ? models.join(" or ") : "the guarantees"}.`];
 }
 
 // The kinds of anomaly of a verdict's workload; of all, if the anomalies do not say whose they are.
@@ -36,7 +36,7 @@ function makeHead() {
   const [valid, sentence] = overall();
   const source = { simulated: "A simulated run", live: "A run on real processes", foreign: "A run on servers of another make", history: "A recorded history" }[run.source] ?? "A run";
   const length = `${((run.to - run.from) / 1000).toFixed(1)} s`;
-  const sizes = [[run.nodes.filter((node) => node !== "cluster").length, "node"], [run.clients.length, "client"], [run.operations.length, "operation"], [run.faults.length, "fault"]];
+  const sizes = [[run.nodes.filter((node) => node !== "cluster").length, "node"], [run.clients.length - run.checkers.size, "client"], [run.operations.length, "operation"], [run.faults.length, "fault"]];
   // A bare history may not say which nodes and faults there were.
   const known = sizes.filter(([count]) => count > 0 || run.source !== "history");
   byId("source").textContent = [source, length, ...known.map(([count, name]) => many(count, name))].join(", ");
@@ -135,7 +135,7 @@ function makeTools() {
   const button = (text, label, act) => el("button", { type: "button", "aria-label": label, title: label, onclick: act }, text);
   byId("toolbar").append(
     el("button", { type: "button", onclick: whole }, "Whole run"),
-    somethingFound ? el("button", { type: "button", onclick: toFound }, run.anomalies.length ? "The anomaly" : "The broken promise") : "",
+    somethingFound ? el("button", { type: "button", onclick: toFound }, run.anomalies.length ? "The anomaly" : "The violation") : "",
     el("span", { class: "group" }, button("−", "Zoom out", () => diagram.zoom(1.6)), button("+", "Zoom in", () => diagram.zoom(1 / 1.6))),
     el("span", { class: "group" }, button("◂", "Earlier", () => diagram.pan(-0.3)), button("▸", "Later", () => diagram.pan(0.3))), status);
   slider.addEventListener("input", () => stepTo(Number(slider.value)));
@@ -207,7 +207,7 @@ function makeGlossary() {
   byId("glossary").append(el("details", {}, el("summary", {}, "All words"),
     el("h3", {}, "What one transaction does to another"), terms(Object.entries(RELATIONS)),
     el("h3", {}, "Anomalies"), terms(Object.entries(ANOMALIES).map(([name, [title, text]]) => [`${title} (${name})`, text])),
-    el("h3", {}, "Models, and what each promises"), terms(Object.entries(MODELS)),
+    el("h3", {}, "Models, and what each guarantees"), terms(Object.entries(MODELS)),
     el("p", {}, "strong-session-…:", SESSION, " strong-…:", STRONG)));
 }
 

@@ -148,7 +148,7 @@ impl Acks {
     ) -> Result<(), String> {
         if applied_seqno < seqno {
             return Err(format!(
-                "{slot} confirms write {seqno}, but has itself applied only the writes up to {applied_seqno}"
+                "{slot} acknowledges write {seqno}, but has itself applied only the writes up to {applied_seqno}"
             ));
         }
         // Find an upper bound for the log index of `seqno`. The bound is at most the node's own applied index.
@@ -160,7 +160,7 @@ impl Acks {
             let terms: Vec<String> =
                 terms.iter().map(|term| term.map_or("none".to_owned(), |term| term.to_string())).collect();
             return Err(format!(
-                "{slot} confirms write {seqno}, but its log entry {index} is synced on only {has} of the disks (the entry's term on each disk: {})",
+                "{slot} acknowledges write {seqno}, but its log entry {index} is synced on only {has} of the disks (the entry's term on each disk: {})",
                 terms.join(", ")
             ));
         }

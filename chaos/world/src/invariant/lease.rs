@@ -36,7 +36,7 @@ impl Leases {
             if look.status.applied_index < self.stable {
                 let who = self.by.map_or("nobody".to_owned(), |s| s.to_string());
                 return Err(format!(
-                    "{} may answer reads for another {} ms, but has applied only entry {} of the log, while {who} may already confirm entry {}",
+                    "{} may answer reads for another {} ms, but has applied only entry {} of the log, while {who} may already acknowledge entry {}",
                     look.slot,
                     until.since(look.mono).as_millis(),
                     look.status.applied_index,

@@ -67,7 +67,7 @@ impl Losses {
                 && !(missing..=missing + unknown).contains(&counted)
             {
                 return Err(format!(
-                    "{missing} writes that {slot} confirmed in term {term} are lost, but it reported {counted}"
+                    "{missing} writes that {slot} acknowledged in term {term} are lost, but it reported {counted}"
                 ));
             }
             if let Some((first, (_, last))) = lost.first().zip(confirmed.last())
@@ -75,7 +75,7 @@ impl Losses {
             {
                 let ms = (last - first) / 1_000_000;
                 return Err(format!(
-                    "{slot} confirmed writes in term {term} for {ms} ms after it had confirmed a write that is lost"
+                    "{slot} acknowledged writes in term {term} for {ms} ms after it had acknowledged a write that is lost"
                 ));
             }
         }

@@ -151,7 +151,7 @@ impl Backups {
                 let removed = 2 * KEY + 1 - made;
                 if !is_there && confirmed >= made && item.sent < removed || is_there && confirmed >= removed {
                     taking.findings.push(format!(
-                        "item {number} had {confirmed} confirmed steps, and not all are in it"
+                        "item {number} had {confirmed} acknowledged steps, and not all are in it"
                     ));
                 }
             }

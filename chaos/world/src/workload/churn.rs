@@ -61,7 +61,7 @@ impl Workload for Churn {
         if let Some(id) = self.there.difference(&found).chain(self.gone.intersection(&found)).next() {
             judge.broken(
                 "ledger",
-                format!("on {slot}, row {id} of {TABLE} is not as its last confirmed write left it"),
+                format!("on {slot}, row {id} of {TABLE} is not as its last acknowledged write left it"),
             );
         }
     }

@@ -202,7 +202,7 @@ impl Workload for Handovers {
                 judge.broken(
                     "cache",
                     format!(
-                        "list {list} on {slot}: {confirmed} elements were confirmed, and it has {items:?}"
+                        "list {list} on {slot}: {confirmed} elements were acknowledged, and it has {items:?}"
                     ),
                 );
             }

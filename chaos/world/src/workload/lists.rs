@@ -23,7 +23,7 @@ impl List {
     pub fn place(&mut self, at: usize, element: u64) -> Result<(), String> {
         match self.known.get(at).or(self.placed.get(&at)) {
             Some(other) if *other != element => {
-                Err(format!("{element} was confirmed at place {at}, where another answer showed {other}"))
+                Err(format!("{element} was acknowledged at place {at}, where another answer showed {other}"))
             }
             Some(_) => Ok(()),
             None => {

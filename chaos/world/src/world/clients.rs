@@ -642,8 +642,8 @@ impl World {
     fn tell_end(&mut self, c: usize, running: &Running, outcome: Outcome, error: Option<&Error>) {
         let load = &self.plan.loads[self.clients[c].load].kind;
         let said = match outcome {
-            Outcome::Yes => "yes",
-            Outcome::No => "no",
+            Outcome::Yes => "acknowledged",
+            Outcome::No => "refused",
             Outcome::Unknown => "unknown",
         };
         let mut what = format!("{load} transaction {} on {}: {said}", running.at.op, running.at.slot);

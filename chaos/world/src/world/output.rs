@@ -203,7 +203,7 @@ impl World {
                 self.judge.broken(
                     "lease",
                     format!(
-                        "{slot} may serve reads and has applied entry {applied}, but entry {stable} is confirmed \
+                        "{slot} may serve reads and has applied entry {applied}, but entry {stable} is acknowledged \
                          already: a read would show the state before it"
                     ),
                 );

@@ -22,6 +22,11 @@ pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
     };
     let (on, kind) = (fault.on(), if let Target::Node(_) = target { "node" } else { "unit" });
     ctx.say.result(fault.word(), json!({ kind: on, "done": done.text }), || {
+        // `restart` is a stop and a start.
+        if ctx.say.is_part() && fault.word() == "stop" {
+            return format!("{} {}.", ctx.say.tick(), done.text);
+        }
+
         let stays = if let Fault::Pause(_) = fault { "paused" } else { "down" };
         let cure = ctx.command(&format!("{} {on}", fault.cure()));
         format!("{} {}. It stays {stays} until {cure}.", ctx.say.tick(), done.text)

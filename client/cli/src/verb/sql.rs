@@ -101,7 +101,7 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
 
 /// The prompt's name for the target of the statements. It helps the user to tell two SQL shells apart.
 fn prompt_name(node: Option<Slot>) -> String {
-    node.map_or_else(|| "front door".to_owned(), |slot| slot.to_string())
+    node.map_or_else(|| "proxy".to_owned(), |slot| slot.to_string())
 }
 
 async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {

@@ -204,7 +204,7 @@ impl Page<'_> {
         let block =
             plait_control::ports::Block::new(view.port_base).expect("a cluster that runs has a good base");
         let main = view.front().main.map_or_else(|| "no node".into(), |slot| slot.to_string());
-        text.push_str(&format!("\nThe SQL front door, port {}, leads to {main}.\n", block.door()));
+        text.push_str(&format!("\nThe SQL proxy, port {}, leads to {main}.\n", block.door()));
         for provider in self.0.states.services.all() {
             text.extend(provider.summary(&self.0.states).into_iter().map(|line| line + "\n"));
         }

@@ -150,7 +150,7 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
     text.extend((!swept.varying.is_empty()).then(|| row("varying", &measures(&swept.varying))));
 
     let heading = "the command fails although its order is stored, so a buyer would order again:";
-    text += &listed("unconfirmed", heading, &swept.unconfirmed);
+    text += &listed("failed, stored", heading, &swept.unconfirmed);
     text += &listed("stored late", "the order is stored only after its run:", &swept.stored_late);
 
     let file = options.accepted.as_ref().map_or(ACCEPTED_FILE.into(), |path| path.to_string_lossy());

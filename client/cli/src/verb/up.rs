@@ -125,7 +125,7 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
             ));
         }
         if plait_control::ops::rotate::is_unfinished(&ctx.place) {
-            return text + &format!("  next    finish the rotation: {}", ctx.command("rotate"));
+            return text + &format!("  next    finish the rolling restart: {}", ctx.command("rotate"));
         }
         text.push_str(&format!(
             "  next    {}    {}    plait lab ls    {}",

@@ -15,7 +15,7 @@ const DEEDS = [
 /** @param {string} name @returns {(node: NodeState) => void} */
 function makeNode(name) {
   const [role, term] = [el("span", { class: "role" }), el("small")];
-  const [front, shifted] = [el("span", { class: "tag" }, "front door"), el("span", { class: "tag weak" })];
+  const [front, shifted] = [el("span", { class: "tag" }, "proxy"), el("span", { class: "tag weak" })];
   const disk = el("span", { class: "tag weak" });
   const lines = SERVICES.map(() => el("dd"));
   const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
@@ -25,7 +25,7 @@ function makeNode(name) {
     el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]])), buttons);
   byId("cluster").append(card);
   return (node) => {
-    card.className = `node ${name}${node.serves ? "" : " out"}${node.leads ? " leads" : ""}`;
+    card.className = `node ${name}${node.serves ? "" : " out"}${node.process === "running" ? " runs" : ""}${node.leads ? " leads" : ""}`;
     const running = node.cut_off ? "cut off" : node.leads ? "leader" : node.term === null ? "silent" : "follower";
     setText(role, node.process === "running" ? running : node.word);
     setText(term, node.term === null ? "" : `term ${node.term}`);
@@ -74,7 +74,7 @@ byId("site").append(
 export function showCluster(cluster) {
   byId("banner").dataset.level = cluster.level;
   setText(byId("sentence"), cluster.sentence);
-  setText(byId("mode"), `weaker promises: ${cluster.mode}`);
+  setText(byId("mode"), `weaker guarantees: ${cluster.mode}`);
   setText(byId("backups"), cluster.backups ?? "");
   byId("backups").hidden = !cluster.backups;
   byId("mode").hidden = cluster.mode === "default";

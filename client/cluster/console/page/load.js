@@ -17,7 +17,7 @@ export function showLoad(job) {
     const worst = result.services.reduce((a, b) => (b.longest_pause_s > a.longest_pause_s ? b : a));
     fill(box, el("h2", { id: "verdict", class: verdict === "valid" ? "good" : "bad", role: "status" }, VERDICTS[verdict]), el("p", {}, `${(result.sentence ?? "").replace(/^./, (first) => first.toUpperCase())}.`),
       el("p", { class: "soft" }, `It ran on ${result.covers}.`),
-      table(["", "yes", "no", "unknown", "not sent", "longest pause"], result.services.map((one) =>
+      table(["", "acknowledged", "refused", "unknown", "not sent", "longest pause"], result.services.map((one) =>
         [one.service, count(one.yes), count(one.no), count(one.unknown), count(one.not_asked ?? 0),
           took(one.longest_pause_s * 1000)])),
       worst.longest_pause_because !== null && el("p", { class: "soft" }, `The longest pause came when ${worst.longest_pause_because}.`));

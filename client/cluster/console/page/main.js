@@ -78,7 +78,7 @@ function travel(at) {
   paint();
 }
 
-const TABS = recording ? [["stories", "Stories"], ["events", "Events"]] : [["stories", "Stories"], ["events", "Events"], ["labs", "Labs"]];
+const TABS = recording ? [["stories", "Explanations"], ["events", "Events"]] : [["stories", "Explanations"], ["events", "Events"], ["labs", "Labs"]];
 
 /** @param {string} chosen @returns {void} */
 function chooseTab(chosen) {

@@ -7,7 +7,7 @@ import { ask, recording } from "./source.js";
 
 /** @param {Write} write @returns {string} */
 export const describeWrite = (write) =>
-  `Write ${count(write.seqno)} from ${write.origin}: ${write.what}${write.refusal ? `. Refused: ${write.refusal}` : ""}`;
+  `Seqno ${count(write.seqno)} from ${write.origin}: ${write.what}${write.refusal ? `. Refused: ${write.refusal}` : ""}`;
 
 /** @param {Write} write @returns {Stage[]} */
 function stagesOf(write) {
@@ -16,7 +16,7 @@ function stagesOf(write) {
   const all = [
     { us: write.asked, lane: "client", text: `${write.origin} gets the request` },
     ...NODES.flatMap((lane, at) => (write.stages[at] ?? []).map((us, stage) => ({ us, lane, text: `${lane} ${words[stage]}` }))),
-    { us: write.answered, lane: "client", text: `${write.origin} says yes to the client` },
+    { us: write.answered, lane: "client", text: `${write.origin} acknowledges the write` },
   ];
   const timed = all.flatMap(({ us, ...rest }) => (us === null ? [] : [{ us, ...rest }]));
   // A node commits and applies in one step, and notes the commit at the end of it.

@@ -41,7 +41,7 @@ function paintLog(log) {
       ? [el("span", { class: "break" }, `⋯ last seen ${count(newest - (last ?? 0))} writes before the newest one`)]
       : [...gaps(BLOCKS - log.writes.length), ...log.writes.map((write) => (write.stages[at] ? block(write) : unseen()))];
     const isBehind = last !== undefined && last < newest;
-    const place = last === undefined ? "no write seen" : `${isBehind ? "last seen " : ""}at write ${count(last)}`;
+    const place = last === undefined ? "no write seen" : `${isBehind ? "last seen " : ""}at seqno ${count(last)}`;
     return el("div", { class: `ribbon ${name}` }, el("b", {}, name), el("div", { class: "blocks", "aria-hidden": "true" }, ...blocks),
       el("small", { class: isBehind ? "bad" : null }, place));
   }));

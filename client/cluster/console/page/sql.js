@@ -15,7 +15,7 @@ UPDATE plait_seats SET owner = CONCAT('${who} ', NOW());`;
 
 /** @param {SqlAnswer} answer @returns {HTMLElement} */
 export function answerElement(answer) {
-  const done = answer.seqno ? `committed as write ${count(answer.seqno)}` : answer.affected ? `${count(answer.affected)} changed` : "ok";
+  const done = answer.seqno ? `committed at seqno ${count(answer.seqno)}` : answer.affected ? `${count(answer.affected)} changed` : "ok";
   const refusal = `✕ ${answer.outcome === "unknown" ? "Unknown" : `Error ${answer.code ?? ""}`}: ${answer.error}`;
   return el("div", { class: "answer" }, el("code", {}, answer.statement),
     answer.error === null ? el("small", {}, ` ✓ ${done}, ${took(answer.took_ms)}`) : el("p", { class: "bad" }, refusal),

@@ -25,7 +25,7 @@ export function showStories(until) {
     const focused = old.findIndex((one) => one.contains(document.activeElement));
     box.dataset.shown = text;
     fill(box, ...stories.map((story, at) => storyElement(story, isSame ? Boolean(old[at]?.open) : at === 0)),
-      !stories.length && el("p", { class: "soft" }, "No fault so far. Kill a node or cut a link, and its story appears here: what the nodes concluded, and what clients noticed."));
+      !stories.length && el("p", { class: "soft" }, "No fault so far. Kill a node or cut a link, and its explanation appears here: what the nodes concluded, and what clients noticed."));
     box.querySelectorAll("summary")[focused]?.focus();
   }
   const [list, events] = [byId("events"), known.events.filter((event) => event.at <= until).slice(-EVENTS_SHOWN)];

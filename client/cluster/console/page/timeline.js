@@ -6,14 +6,16 @@ import { known } from "./source.js";
 const JOINED_MS = 3000;
 /** The width of the labels, in pixels. The margin of the slider in style.css matches it. */
 const LEFT = 58;
+/** A narrower chart has room for a time only at its ends. */
+const LABELLED_WIDTH = 480;
 /** The events of deploys, with their labels. @type {Record<string, string>} */
 const DEPLOY_WORDS = { deploy_begun: "", deployed: "deployed", deploy_failed: "failed", rolled_back: "rolled back" };
 const [RATE_TOP, RATE_FOOT, LATENCY_TOP, LATENCY_FOOT] = [16, 58, 66, 98];
 
-/** The next of 1, 2, 5, 10, 20 and so on. @param {number} n @returns {number} */
+/** The next round number. The steps are small, so that a curve fills its chart. @param {number} n @returns {number} */
 function roundUp(n) {
   const unit = 10 ** Math.floor(Math.log10(n));
-  return unit * ([1, 2, 5].find((factor) => factor * unit >= n) ?? 10);
+  return unit * ([1, 1.2, 1.5, 2, 2.5, 3, 4, 5, 6, 8].find((factor) => factor * unit >= n) ?? 10);
 }
 
 /** Splits points where nobody watched, or where `has` is false. @param {Point[]} points @param {(point: Point) => unknown} has @returns {Point[][]} */
@@ -62,9 +64,13 @@ export function showTimeline(from, to, now, cursor) {
   const deploys = known.events.filter((event) => event.name in DEPLOY_WORDS && event.at >= from && event.at <= to).flatMap((event) => [
     draw("line", { class: `deploy ${event.name}`, x1: x(event.at), x2: x(event.at), y1: RATE_TOP, y2: LATENCY_FOOT }, draw("title", {}, `The ${event.who} ${event.text}`)),
     draw("text", { x: x(event.at), y: RATE_TOP - 4, "text-anchor": "end" }, DEPLOY_WORDS[event.name])]);
+  const levels = [RATE_TOP, (RATE_TOP + RATE_FOOT) / 2, LATENCY_TOP].map((y) => draw("line", { class: "grid minor", x1: LEFT, x2: width, y1: y, y2: y }));
+  const times = [1, 2, 3].map((quarter) => from + ((to - from) * quarter) / 4).flatMap((at) => [
+    draw("line", { class: "grid minor", x1: x(at), x2: x(at), y1: RATE_TOP, y2: LATENCY_FOOT }),
+    width > LABELLED_WIDTH && draw("text", { x: x(at), y: 110, "text-anchor": "middle" }, clock(at))]);
   const label = (/** @type {number} */ y, /** @type {string} */ text) => draw("text", { x: LEFT - 6, y, "text-anchor": "end" }, text);
   fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },
-    ...bands, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
+    ...bands, ...levels, ...times, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
     label(RATE_TOP + 8, count(rateMax)), label(RATE_FOOT - 8, "writes/s"), label(LATENCY_TOP + 10, `${count(slowMax)} ms`), label(LATENCY_FOOT - 2, "commit"),
     ...areas, ...lines, ...elections, ...deploys, cursor !== null && draw("line", { class: "cursor", x1: x(cursor), x2: x(cursor), y1: 0, y2: LATENCY_FOOT }),
     draw("text", { x: LEFT, y: 110 }, clock(from)), draw("text", { x: width, y: 110, "text-anchor": "end" }, clock(to))));

@@ -193,12 +193,15 @@ async fn write(State(console): Shared, body: Bytes) -> Response {
             .pop()
             .unwrap_or_default();
         if let Some(why) = last.error {
-            return Err(Fail::state(format!("{node} did not confirm the write"), why)
+            return Err(Fail::state(format!("{node} did not acknowledge the write"), why)
                 .next("choose a node that serves"));
         }
         let gone = || {
-            Fail::state("the write is confirmed, but its times are gone", "newer writes have replaced them")
-                .next("try again")
+            Fail::state(
+                "the write is acknowledged, but its times are gone",
+                "newer writes have replaced them",
+            )
+            .next("try again")
         };
         writes::one(&sample::trails(place).await, last.seqno).ok_or_else(gone)
     };

@@ -253,36 +253,38 @@ impl Report {
                 "Galera: none in a split brain; one side loses its writes"
             }
             Service::Sql if any("innodb_flush_log_at_trx_commit", &["0"]) => {
-                "Galera: commits are not flushed, so a crash of all nodes loses confirmed writes"
+                "Galera: commits are not flushed, so a crash of all nodes loses acknowledged writes"
             }
             Service::Sql if any("innodb_flush_log_at_trx_commit", &["2"]) => {
-                "Galera: commits are not synced, so a power cut of all nodes loses confirmed writes"
+                "Galera: commits are not synced, so a power cut of all nodes loses acknowledged writes"
             }
             Service::Sql => match (
                 any("wsrep_sync_wait", &["0", "2", "4", "6"]),
                 any("innodb_snapshot_isolation", &["ON"]),
             ) {
-                (true, false) => "Galera: a confirmed write stays; reads can be stale, and updates lost",
+                (true, false) => "Galera: an acknowledged write stays; reads can be stale, and updates lost",
                 (true, true) => {
-                    "Galera: a confirmed write stays; reads can be stale; a late update gets 1020"
+                    "Galera: an acknowledged write stays; reads can be stale; a late update gets 1020"
                 }
-                (false, false) => "Galera: a confirmed write stays; reads wait for it; updates can be lost",
+                (false, false) => {
+                    "Galera: an acknowledged write stays; reads wait for it; updates can be lost"
+                }
                 (false, true) => {
-                    "Galera: a confirmed write stays; reads wait for it; a late update gets 1020"
+                    "Galera: an acknowledged write stays; reads wait for it; a late update gets 1020"
                 }
             },
             Service::Cache if any("maxmemory", &["0"]) => {
-                "Redis: confirmed writes can be lost; its memory has no limit"
+                "Redis: acknowledged writes can be lost; its memory has no limit"
             }
             Service::Cache if any("maxmemory_policy", &["noeviction"]) => {
-                "Redis: confirmed writes can be lost; when it is full, it refuses writes"
+                "Redis: acknowledged writes can be lost; when it is full, it refuses writes"
             }
             Service::Cache
                 if self.nodes.iter().any(|it| it.fact("maxmemory_policy").starts_with("volatile")) =>
             {
-                "Redis: confirmed writes can be lost, and keys that expire can be evicted"
+                "Redis: acknowledged writes can be lost, and keys that expire can be evicted"
             }
-            Service::Cache => "Redis: confirmed writes can be lost, and any key can be evicted",
+            Service::Cache => "Redis: acknowledged writes can be lost, and any key can be evicted",
             Service::Files => "GlusterFS: writes need two bricks; a silent one holds all mounts for 42 s",
         }
     }

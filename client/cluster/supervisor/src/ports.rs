@@ -106,7 +106,7 @@ impl Block {
     /// Builds a table of client ports, with one row for each door that the nodes serve. A row lists the front
     /// port, which forwards to a ready node, and the ports of the three nodes.
     pub fn table(self) -> Vec<Vec<String>> {
-        let mut rows = vec![["", "front door", "n1", "n2", "n3"].map(str::to_owned).to_vec()];
+        let mut rows = vec![["", "proxy", "n1", "n2", "n3"].map(str::to_owned).to_vec()];
         for door in doors::served() {
             let leads =
                 |front: &&&Door| matches!(front.kind, Kind::PassedOn { to, .. } if to.name == door.name);

@@ -84,9 +84,9 @@ fn why_writes_wait(nodes: &[Seen]) -> String {
         );
     }
     if nodes.iter().any(|it| it.has_slow_disk) {
-        return "no write is confirmed until two disks have it".to_owned();
+        return "no write is acknowledged until two disks have it".to_owned();
     }
-    "no write is confirmed until a leader has a majority, and older leases have ended".to_owned()
+    "no write is acknowledged until a leader has a majority, and older leases have ended".to_owned()
 }
 
 /// Describes the nodes' own states.

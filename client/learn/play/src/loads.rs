@@ -208,7 +208,7 @@ impl Shared {
 fn verdict(mut result: Value, yes: u64, violation: Option<String>) -> Value {
     let (word, exit, sentence) = match violation {
         Some(why) => ("invalid", Code::Invalid as u8, why),
-        None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was confirmed".to_owned()),
+        None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was acknowledged".to_owned()),
         None => (
             "valid",
             0,

@@ -187,7 +187,7 @@ pub async fn up(hand: &Hand, changes: &[String]) -> Res<String> {
         let next = format!("bootstrap --node {} --i-accept-data-loss", Slot::ALL[at]);
         return Err(unsafe_way(
             "the cluster is not started",
-            "the copies that are left are no majority, and may lack confirmed writes",
+            "the copies that are left are no majority, and may lack acknowledged writes",
             next,
         ));
     }

@@ -47,7 +47,7 @@ pub async fn reads(hand: &Hand, writer: Slot, reader: Slot, rounds: u64) -> Res<
     }
     both.iter_mut().for_each(|client| client.close(hand));
     let [write_ms, read_ms] = times.map(|mut ns| *ns.select_nth_unstable(rounds as usize / 2).1 as f64 / 1e6);
-    let done = format!("{stale} of {rounds} reads on {reader} missed what {writer} had just confirmed");
+    let done = format!("{stale} of {rounds} reads on {reader} missed what {writer} had just acknowledged");
     Ok(json!({ "done": done, "rounds": rounds, "stale": stale, "write_ms": write_ms, "read_ms": read_ms }))
 }
 
@@ -71,7 +71,7 @@ pub async fn cashiers(hand: &Hand, nodes: [Slot; 2], tries: u64) -> Res<Value> {
     settle(hand, nodes).await;
     let shown = read(hand, &mut one).await?;
     one.close(hand);
-    let done = format!("{confirmed} of {} sales were confirmed, and the counter shows {shown}", 2 * tries);
+    let done = format!("{confirmed} of {} sales were acknowledged, and the counter shows {shown}", 2 * tries);
     Ok(
         json!({ "done": done, "tries": 2 * tries, "confirmed": confirmed, "shown": shown, "lost": confirmed.saturating_sub(shown) }),
     )
@@ -91,7 +91,7 @@ pub async fn cache(hand: &Hand, span_ns: u64) -> Res<Value> {
         databases.push(json!({ "confirmed": yes, "unknown": unknown, "shown": shown, "lost": lost }));
     }
     let done = format!(
-        "confirmed increments that are lost: {} in database 0, and {} in database 1",
+        "acknowledged increments that are lost: {} in database 0, and {} in database 1",
         databases[0]["lost"], databases[1]["lost"]
     );
     Ok(json!({ "done": done, "databases": databases }))

@@ -162,14 +162,13 @@ pub async fn one_write(hand: &Hand, slot: Slot) -> Res<Value> {
         last = sql(hand, None, slot, &format!("{PATH_TABLE}; {ONE_WRITE}")).await?.pop().unwrap_or_default();
     }
     if let Some(why) = last.error {
-        return Err(
-            Fail::state(format!("{slot} has not confirmed the write"), why).next("choose a node that serves")
-        );
+        return Err(Fail::state(format!("{slot} has not acknowledged the write"), why)
+            .next("choose a node that serves"));
     }
     let stage = hand.look();
     let write = plait_words::writes::one(&stage.watch.trails(&stage.world, usize::MAX), last.seqno);
     Ok(
-        json!({ "done": format!("{slot} has confirmed write {} after {:.1} ms", last.seqno, last.took_ms), "write": write }),
+        json!({ "done": format!("{slot} has acknowledged the write with seqno {} after {:.1} ms", last.seqno, last.took_ms), "write": write }),
     )
 }
 

@@ -214,7 +214,7 @@ fn the_shop_clears_its_orders_even_across_an_outage_and_remembers_a_missing_one(
     assert_eq!(learner.command("files ls var")["done"].as_str().map(|names| names.lines().count()), Some(2));
     learner.command("end-load");
     let result = &learner.pass(SECOND)["job"]["result"];
-    assert_eq!(result["sentence"], "order 7 was confirmed, and the database lacks it");
+    assert_eq!(result["sentence"], "order 7 was acknowledged, and the database lacks it");
     assert!(result["services"][0]["longest_pause_s"].as_f64() > Some(9.9), "{result}");
 }
 

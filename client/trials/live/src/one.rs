@@ -43,9 +43,10 @@ fn judge(history: &[u8], name: &str, model: &str) -> (Verdict, String, Value) {
         .ok_or(format!("there is no model '{model}' for {name}"));
     let judged = judged.and_then(|(workload, model)| {
         let ask = Ask { workload, model, format: Some(Format::Json), total: None, exact: true };
-        plait_check::check(history, &ask).map_err(|bad| format!("the history cannot be judged: {bad}"))
+        plait_check::check(history, &ask).map_err(|bad| format!("the history cannot be checked: {bad}"))
     });
-    let mut verdict = Verdict { kept: format!("{name} keeps the promises of {model}"), ..Verdict::default() };
+    let mut verdict =
+        Verdict { kept: format!("{name} keeps the guarantees of {model}"), ..Verdict::default() };
     let (valid, why) = match &judged {
         Ok(judged) if judged.valid == Valid::Yes => (Valid::Yes, format!("at {model}")),
         Ok(judged) if judged.valid == Valid::No => (Valid::No, judged.types().join(", ")),
@@ -54,7 +55,7 @@ fn judge(history: &[u8], name: &str, model: &str) -> (Verdict, String, Value) {
     };
     verdict
         .violations
-        .extend((valid == Valid::No).then(|| format!("{name} breaks the promises of {model}: {why}")));
+        .extend((valid == Valid::No).then(|| format!("{name} breaks the guarantees of {model}: {why}")));
     verdict.doubts.extend((valid == Valid::Unknown).then(|| why.clone()));
     (verdict, why, judged.map_or(Value::Null, |judged| judged.json()))
 }
@@ -172,7 +173,7 @@ impl One<'_> {
 
         let (interrupted, ctx, ledger) =
             (self.ctx.is_cancelled(), &self.ctx.after_cancellation(), &trial.ledger);
-        let step = ctx.step("check", "reading each node, and judging the history");
+        let step = ctx.step("check", "reading each node, and checking the history");
         let (mut troubles, mut timed_out) = match self.repair(ctx, began_s).await {
             Ok(found) => (found, false),
             Err(fail) if fail.code == Code::Interrupted => {

@@ -67,7 +67,7 @@ pub fn check(check: &Check) -> Result<u8, Usage> {
         &bytes,
         &Ask { workload, model, format, total: check.total, exact: !check.no_exact },
     )
-    .map_err(|bad| Usage(format!("{}: {bad}. Nothing was judged.", check.file.display())))?;
+    .map_err(|bad| Usage(format!("{}: {bad}. Nothing was checked.", check.file.display())))?;
     match check.text {
         true => say(&verdict),
         false => println!("{}", serde_json::to_string_pretty(&verdict.json()).expect("a verdict is JSON")),
@@ -80,7 +80,7 @@ pub fn read(file: &Path) -> Result<Vec<u8>, Usage> {
     let too_long = |bytes: u64| {
         let gib = bytes as f64 / f64::from(1 << 30);
         Usage(format!(
-            "{}: line 1: the file has {gib:.1} GiB and at most {} GiB is read; judge a part of the history, or fewer keys",
+            "{}: line 1: the file has {gib:.1} GiB and at most {} GiB is read; check a part of the history, or fewer keys",
             file.display(),
             FILE_BYTES_MAX >> 30
         ))

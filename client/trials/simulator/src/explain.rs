@@ -111,14 +111,14 @@ fn title(plan: &Plan, report: &Report, needed: &[&Fault]) -> String {
     let Some(violation) = report.violations.first() else { return format!("Seed {}{bug}", plan.seed) };
     let what = match violation.invariant.as_str() {
         "lease" => "A read that could be stale",
-        "ack" => "A write that was confirmed too early",
-        "ledger" => "A confirmed write is lost, or a refused one was done",
+        "ack" => "A write that was acknowledged too early",
+        "ledger" => "An acknowledged write is lost, or a refused one was done",
         "total" => "Money was made or lost",
         "count" => "A counter that shows too little or too much",
         "chain" => "Two nodes that differ",
         "leader" => "Two leaders in one term",
         "ids" => "An id that was given twice",
-        "probe" => "A probe that confirms what it has not seen",
+        "probe" => "A probe that acknowledges what it has not seen",
         "skew" => "Write skew",
         "missed" => "A write that passed over a row",
         "gaps" => "Two transactions of one node that did not wait for each other",

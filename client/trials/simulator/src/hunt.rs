@@ -243,7 +243,7 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
         return println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
     }
     if hunt.coverage {
-        println!("{per_hour} seeds an hour; {} were less busy than their profile promises", sum.weak.len());
+        println!("{per_hour} seeds an hour; {} were less busy than their profile requires", sum.weak.len());
         coverage(sum, cpu);
     }
     for (seed, why) in sum.weak.iter().take(SHOWN_MAX).filter(|_| hunt.coverage) {
@@ -280,7 +280,7 @@ fn coverage(sum: &Sum, cpu: f64) {
     let seeds = sum.seeds.max(1);
     let each = |n: u64| n as f64 / seeds as f64;
     println!(
-        "  {:.0} transactions a seed attempted, {:.0} % yes, {:.1} % unknown; {:.0} reads; {:.0} committed a CPU second; {:.0} events a seed",
+        "  {:.0} transactions a seed attempted, {:.0} % acknowledged, {:.1} % unknown; {:.0} reads; {:.0} committed a CPU second; {:.0} events a seed",
         each(sum.attempts),
         sum.yes as f64 * 100.0 / sum.attempts.max(1) as f64,
         sum.unknown_outcomes as f64 * 100.0 / sum.attempts.max(1) as f64,

@@ -26,7 +26,7 @@ struct Episode {
 
 /// What has gone wrong in a run without a fault, as the rest of a sentence.
 fn complaint(ran: &Ran) -> String {
-    ran.orders[0].exit.failure().unwrap_or_else(|| "is confirmed, but its work is not done".to_owned())
+    ran.orders[0].exit.failure().unwrap_or_else(|| "is acknowledged, but its work is not done".to_owned())
 }
 
 impl Runner<'_> {

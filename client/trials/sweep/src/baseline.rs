@@ -305,9 +305,9 @@ impl Runner<'_> {
         let (baseline, advice) = (&self.baseline, "let it connect as `plait env` says");
         let mut doubts = Vec::new();
         if baseline.requests.iter().all(|request| request.kind == Kind::Setup) {
-            doubts.push(format!("no request of the command came through the front doors; {advice}"));
+            doubts.push(format!("no request of the command came through the proxies; {advice}"));
         } else if !baseline.requests.iter().any(|request| request.commits && baseline.is_steady(request)) {
-            doubts.push(format!("no write that each run sends came through the front doors; {advice}, or reset its data with --before"));
+            doubts.push(format!("no write that each run sends came through the proxies; {advice}, or reset its data with --before"));
         } else if baseline.usual.writes.is_empty() && !self.has_rules() {
             doubts.push(
                 "a run changes no data, so no harm could show; reset its data with --before, or give a check"
@@ -441,7 +441,7 @@ impl Runner<'_> {
             }
             if self.checker.references(2) == 0 {
                 self.baseline.doubts.push(
-                    "no race is judged, because two orders in a row have failed; use --reset".to_owned(),
+                    "no race is checked, because two orders in a row have failed; use --reset".to_owned(),
                 );
             }
         }

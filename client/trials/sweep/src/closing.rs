@@ -45,10 +45,10 @@ impl Runner<'_> {
 
             has_changed = true;
             if needs_restart && is_lost(ran) {
-                ran.harm = Some(
-                    Damage::Lost
-                        .told("the order is confirmed, but not stored until the worker is restarted again"),
-                );
+                ran.harm =
+                    Some(Damage::Lost.told(
+                        "the order is acknowledged, but not stored until the worker is restarted again",
+                    ));
                 continue;
             }
 

@@ -36,7 +36,7 @@ fn is_work(request: &Request) -> bool {
 pub(crate) fn never_rests(request: &Request) -> Fail {
     let (what, next) = match request.client {
         Client::Worker(_) => ("a worker never rests", "empty its queue, and turn its periodic jobs off"),
-        _ => ("another client uses the front doors", "stop that client, or let it finish its work"),
+        _ => ("another client uses the proxies", "stop that client, or let it finish its work"),
     };
     let why = format!(
         "{} came while no command ran, again and again; a sweep would take it for the command's",

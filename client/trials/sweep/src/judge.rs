@@ -116,7 +116,7 @@ pub(crate) fn miscounted(
     let how = if found == 0 { "not stored" } else { "only partly stored" };
     Some(
         Damage::Lost
-            .told(format!("the order is confirmed, but {how}{}", place(|found, usual| found < usual))),
+            .told(format!("the order is acknowledged, but {how}{}", place(|found, usual| found < usual))),
     )
 }
 

@@ -301,11 +301,11 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
     let (ctx, site) = (run.ctx, doors::running(run.ctx)?);
     let ends = options.time_limit.map(|limit| Instant::now() + limit);
     ctx.note(&format!(
-        "a sweep places real orders in the cluster '{}', and closes its front doors' connections",
+        "a sweep places real orders in the cluster '{}', and closes its proxies' connections",
         ctx.place.name
     ));
     if let Some(layout) = &site {
-        run.step("site", "pointing the site at the front doors", async |_| doors::enter(run, layout).await)
+        run.step("site", "pointing the site at the proxies", async |_| doors::enter(run, layout).await)
             .await?;
     }
 

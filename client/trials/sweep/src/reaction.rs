@@ -189,7 +189,7 @@ impl Trace<'_> {
                 "Check the result of each write, and of COMMIT: on a cluster, each of them can fail.";
             return reaction(
                 ("ignores", write.key),
-                "It did not repeat the lost work, and confirmed the order.",
+                "It did not repeat the lost work, and acknowledged the order.",
                 remedy,
             )
             .filter(|_| is_told && !self.failed.commits);

@@ -124,9 +124,8 @@ impl Worker {
         }
 
         let limit = text::span(self.shell.limit);
-        let why = format!(
-            "within {limit} (--command-limit) it has neither connected to a front door nor opened a port"
-        );
+        let why =
+            format!("within {limit} (--command-limit) it has neither connected to a proxy nor opened a port");
         Err(Fail::state(format!("{} does not start", self.name()), why)
             .next("let it connect as `plait env` says"))
     }

@@ -47,7 +47,7 @@ mod tests {
     fn two_errors_do_not_cancel_out() {
         assert_eq!(
             judged(Ok(&[0, 2, 3])).violations,
-            ["order 1 was confirmed, and the cache lacks it", "order 3 was refused, and the cache has it"]
+            ["order 1 was acknowledged, and the cache lacks it", "order 3 was refused, and the cache has it"]
         );
         assert_eq!(judged(Ok(&[0, 1, 2, 2])).violations, ["order 2 is in the cache 2 times"]);
         assert_eq!(judged(Ok(&[0, 1, 2, 9])).violations, ["order 9 was never sent, and the cache has it"]);

@@ -241,7 +241,7 @@ impl Trial {
             all.iter().map(|it| it.service()).filter(|it| !real.contains(it)).map(service_word).collect();
         let phrase = match (real, &own[..]) {
             ([], _) if self.ctx.place.name.starts_with("compare-") => "Plait's own services".to_owned(),
-            ([], _) => "Plait's own services. The real ones promise less: plait compare".to_owned(),
+            ([], _) => "Plait's own services. The real ones guarantee less: plait compare".to_owned(),
             (_, []) => format!("{}, all on one machine", real::programs(real)),
             _ => {
                 format!("{}, on one machine; for {}, on Plait's own", real::programs(real), own.join(" and "))

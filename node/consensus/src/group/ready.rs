@@ -65,7 +65,7 @@ impl Member {
             // A leader never sends a commit index above the follower's acknowledged index. So this node has lost
             // entries.
             let why = format!(
-                "the leader knows that this node had confirmed entry {}, and its log ends at {last}",
+                "the leader knows that this node had acknowledged entry {}, and its log ends at {last}",
                 message.commit
             );
             return self.effects.push(Effect::Reseed { why });

@@ -23,14 +23,14 @@ fn of_door(door: &'static Door) -> [Knob; 2] {
     [
         Knob {
             key: listen,
-            about: "address of this door for clients; empty = closed",
+            about: "address of this listener for clients; empty = closed",
             kind: String::KIND,
             get: Box::new(move |config| config.listen.doors[name].clone()),
             set: Box::new(move |config, text| put(&mut config.listen.doors[name], text)),
         },
         Knob {
             key: bound,
-            about: "connections to this door at a time",
+            about: "connections to this listener at a time",
             kind: usize::KIND,
             get: Box::new(move |config| show(bound, &config.host.connections_max[name])),
             set: Box::new(move |config, text| put(&mut config.host.connections_max[name], text)),

@@ -39,16 +39,16 @@ impl Service {
                 "innodb_snapshot_isolation=off: no stale read, but lost updates can occur".into()
             }
             Service::Sql if reads_locally => {
-                "read=local: a confirmed write stays, but reads can be stale".into()
+                "read=local: an acknowledged write stays, but reads can be stale".into()
             }
-            Service::Sql => "a confirmed write stays, and every later read sees it".into(),
+            Service::Sql => "an acknowledged write stays, and every later read sees it".into(),
             Service::Cache if status.cache_classic => {
-                "classic: confirmed writes can be lost, and reads can be stale".into()
+                "classic: acknowledged writes can be lost, and reads can be stale".into()
             }
             Service::Cache => match async_databases(account) {
-                list if list.is_empty() => "quorum: a confirmed write stays".into(),
+                list if list.is_empty() => "quorum: an acknowledged write stays".into(),
                 _ if status.cache.async_databases == u16::MAX => {
-                    "async: the latest confirmed writes can be lost".into()
+                    "async: the latest acknowledged writes can be lost".into()
                 }
                 list => format!("quorum, but async in databases {list}: their latest writes can be lost"),
             },

@@ -11,7 +11,7 @@ impl World {
         for name in std::mem::take(&mut self.judge.confirmed) {
             let disks = self.hosts.iter().filter(|host| host.contents.is_durable(&name)).count();
             if disks < self.plan.slots().len().min(2) && !lost {
-                self.judge.broken("files", format!("a content was confirmed that is on {disks} disks"));
+                self.judge.broken("files", format!("a content was acknowledged that is on {disks} disks"));
             }
         }
     }

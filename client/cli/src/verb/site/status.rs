@@ -101,7 +101,7 @@ fn tables(figures: &Figures) -> String {
         let shown = one.statement.chars().filter(|c| !c.is_control()).take(STATEMENT_CHARS_MAX).collect();
         vec![format!("{:.1} ms", one.longest_ms), count(one.runs), shown]
     }));
-    let mut usage = vec![row(&["", "processor time", "memory", "disk"])];
+    let mut usage = vec![row(&["", "CPU time", "memory", "disk"])];
     usage.extend(figures.usage.iter().map(|one| {
         vec![
             one.name.clone(),

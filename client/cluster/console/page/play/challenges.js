@@ -57,7 +57,7 @@ export function showConflict({ refused: [write], writes }, line) {
   if (!found) return;
   const [, row, seqno] = found;
   const entry = writes.find((other) => other.seqno === Number(seqno))?.entry;
-  const winner = entry === undefined ? "an earlier entry" : `entry ${entry}`;
+  const winner = entry === undefined ? "an earlier entry" : `entry ${entry} (seqno ${seqno})`;
   fill(box, el("div", { class: "head" }, el("h2", {}, `A conflict: entry ${write.entry} is refused`), button("Close", () => (box.hidden = true), { class: "quiet" })),
     el("p", {}, `Its transaction on ${write.origin} read ${row} before ${winner} changed it. Each node finds that out in this line:`), quoteElement(line, 0));
 }

@@ -22,7 +22,7 @@ import { beginTour, prepareTour, showTour } from "./tour.js";
 import { checkLink } from "./sharing.js";
 
 const WINDOW_MIN_MS = 15000;
-const TABS = [["messages", "Messages"], ["stories", "Stories"], ["events", "Events"], ["actions", "Actions"], ["labs", "Labs"], ["challenges", "Find the bug"]];
+const TABS = [["messages", "Messages"], ["stories", "Explanations"], ["events", "Events"], ["actions", "Actions"], ["labs", "Labs"], ["challenges", "Find the bug"]];
 
 /** @param {Lessons} lessons @param {Moment} moment @param {boolean} hasJumped @returns {void} */
 function paint(lessons, moment, hasJumped) {

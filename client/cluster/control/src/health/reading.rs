@@ -75,7 +75,7 @@ fn of_probes(ctx: &Context, states: &States, probes: &Probes) -> Vec<Finding> {
         let next =
             named(probe).and_then(|cause| cause.next).or_else(|| states.is_undisturbed().then(restart));
         let found = format!(
-            "{slot} says that it serves, but its own SQL clients get no write confirmed: {}.",
+            "{slot} says that it serves, but its own SQL clients get no write acknowledged: {}.",
             why.trim_end_matches('.')
         );
         findings.push(Finding { about: "sql", serious: true, found, next });

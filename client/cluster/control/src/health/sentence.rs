@@ -70,7 +70,7 @@ fn names(slots: &[Slot], between: &str) -> String {
 fn refusals(services: &[ServiceReading]) -> String {
     let refusing =
         services.iter().zip(["the database", "the cache", "the files"]).filter(|(it, _)| !it.available);
-    format!("no write to {} is confirmed.", list(&refusing.map(|(_, name)| name).collect::<Vec<_>>()))
+    format!("no write to {} is acknowledged.", list(&refusing.map(|(_, name)| name).collect::<Vec<_>>()))
 }
 
 /// Explains a refusal that no finding does: by the servers that are out, by the faults, or by the client's error.
@@ -90,7 +90,7 @@ fn first_cause(states: &States, services: &[ServiceReading]) -> String {
         format!(" These faults are active: {}.", faults.join("; "))
     };
     format!(
-        "A new client gets this: {}.{standing}",
+        "A test write has not succeeded: {}.{standing}",
         reading.cause.as_deref().unwrap_or_default().trim_end_matches('.')
     )
 }
@@ -147,7 +147,7 @@ fn nodes(states: &States, level: Level) -> String {
         3 => format!("Available, but impaired: all three nodes serve{led}, and a fault is active."),
         2 => format!("Available on {on}{led}: {others}. One more failure stops the cluster."),
         1 => format!(
-            "Not available: {on} alone is no majority; {others}. Confirmed writes are safe on two disks, but the cluster needs two nodes to go on."
+            "Not available: {on} alone is no majority; {others}. Acknowledged writes are safe on two disks, but the cluster needs two nodes to go on."
         ),
         _ if view.nodes.iter().any(|node| node.exit_code == Some(DIRECTORY_GONE) && !node.state.up()) => {
             format!("Not available: {others}.")

@@ -77,7 +77,7 @@ pub async fn hit(ctx: &Context, id: Option<&str>) -> Res<Hit> {
         Ok(match fired {
             Some(event) => Ok(Hit { id: id.to_owned(), request: event.fact("request").to_owned() }),
             None if standing.iter().any(|fault| fault.id == id) => Err(missed(
-                "no such request has come through the front door",
+                "no such request has come through the proxy",
             )
             .next(format!("connect as `{}` says, and prepare statements after the aim", ctx.command("env")))),
             None => return Err(missed("it was healed before such a request came").next("aim again")),

@@ -273,9 +273,9 @@ fn service_checks(
             }
             (_, Some(cause)) => (Mark::Warn, cause.clone()),
             (Level::Impaired, None) => {
-                (Mark::Warn, format!("it has confirmed a write, but is impaired{servers}"))
+                (Mark::Warn, format!("it has acknowledged a write, but is impaired{servers}"))
             }
-            (Level::Good, None) => (Mark::Good, format!("it has confirmed a write{servers}")),
+            (Level::Good, None) => (Mark::Good, format!("it has acknowledged a write{servers}")),
         };
         put(mark, service.service, found, reading.next.first().filter(|_| mark != Mark::Good).cloned());
     }

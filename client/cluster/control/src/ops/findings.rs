@@ -51,19 +51,20 @@ pub fn outlook(accounts: &[Account]) -> String {
             sentences.push("Two nodes lack contents of files, so the next failure may lose some.".to_owned());
         }
         0 => sentences.push(match statuses(accounts).next().map(|it| &*it.cache_async_databases) {
-            None | Some("") => "If any one of them fails, nothing that was confirmed is lost.".to_owned(),
+            None | Some("") => "If any one of them fails, nothing that was acknowledged is lost.".to_owned(),
             Some(_) if statuses(accounts).any(|it| it.cache_classic) => {
-                "If any one of them fails, confirmed rows and files stay; the cache is classic, and may lose confirmed writes.".to_owned()
+                "If any one of them fails, acknowledged rows and files stay; the cache is classic, and may lose acknowledged writes.".to_owned()
             }
-            Some(_) => "If any one of them fails, confirmed writes stay, except the latest ones to the cache's async databases.".to_owned(),
+            Some(_) => "If any one of them fails, acknowledged writes stay, except the latest ones to the cache's async databases.".to_owned(),
         }),
         files => sentences.push(format!("But no node has the contents of {}.", counted(files, "file"))),
     }
     if statuses(accounts).any(|it| it.galera_compat) {
-        sentences
-            .push("With galera_compat, one transaction can overwrite another's confirmed update.".to_owned());
+        sentences.push(
+            "With galera_compat, one transaction can overwrite another's acknowledged update.".to_owned(),
+        );
     } else if statuses(accounts).any(|it| it.loses_updates) {
-        let why = "With sql.innodb_snapshot_isolation=off, one transaction can overwrite another's confirmed update.";
+        let why = "With sql.innodb_snapshot_isolation=off, one transaction can overwrite another's acknowledged update.";
         sentences.push(why.to_owned());
     }
     sentences.join(" ")
@@ -154,7 +155,7 @@ pub(crate) fn of_files(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
             ),
             None => put(
                 false,
-                format!("{} is not up to date, and does not know which contents it lacks.", account.slot),
+                format!("{} can't tell whether it has the newest files until it serves again.", account.slot),
                 None,
             ),
         }
@@ -233,8 +234,11 @@ pub(crate) fn of_cache(ctx: &Context, accounts: &[Account]) -> Vec<Finding> {
     }
     for account in accounts {
         if let Some(lost @ 1..) = account.status().map(|it| it.cache_writes_lost) {
-            let found =
-                format!("{} has lost {} of the cache.", account.slot, counted(lost, "confirmed async write"));
+            let found = format!(
+                "{} has lost {} of the cache.",
+                account.slot,
+                counted(lost, "acknowledged async write")
+            );
             put(
                 false,
                 found,

@@ -163,11 +163,11 @@ pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<Stri
     let unsafe_because = |why: String| {
         let names: Vec<String> = slots.iter().map(Slot::to_string).collect();
         let accept = ctx.command(&format!("wipe {} --i-accept-data-loss", names.join(",")));
-        (Fail::new(Code::Unsafe, "this can lose confirmed writes", why), accept)
+        (Fail::new(Code::Unsafe, "this can lose acknowledged writes", why), accept)
     };
     if !accepted && left < 2 {
         let (fail, accept) = unsafe_because(format!(
-            "{left} of 3 copies would remain, and a confirmed write is only sure to be on two"
+            "{left} of 3 copies would remain, and an acknowledged write is only sure to be on two"
         ));
         return Err(fail.next(accept));
     }

@@ -297,7 +297,7 @@ async fn write_and_read(
 }
 
 async fn log_in(ctx: &Context, block: Block, login: &Login, serving: &[Slot], deadline: Instant) -> Res<()> {
-    let step = ctx.step("login", "a SQL login at each node and at the front door");
+    let step = ctx.step("login", "a SQL login at each node and at the proxy");
     for port in serving.iter().map(|slot| block.sql(*slot)).chain([block.door()]) {
         let patience = deadline.saturating_duration_since(Instant::now()).max(Duration::from_secs(2));
         let pinged = mysql::ping(local(port), login, patience).await;

@@ -104,7 +104,7 @@ pub(super) fn finding(ctx: &Context) -> Option<Finding> {
     Some(Finding {
         about: "rotation",
         serious: false,
-        found: format!("A rotation is not finished: {done} of 3 nodes have had their turn."),
+        found: format!("A rolling restart is not finished: {done} of 3 nodes have had their turn."),
         next: Some(format!("unless it is running, continue it: {}", ctx.command("rotate"))),
     })
 }
@@ -117,7 +117,7 @@ fn read(ctx: &Context, cluster: &Cluster, program: &Path, flags: &[String]) -> R
     match settings.iter().find(is_shared) {
         None => Ok(settings),
         Some(Setting { key, .. }) => Err(Fail::usage(
-            format!("a rotation can't change `{key}`"),
+            format!("a rolling restart can't change `{key}`"),
             format!("running nodes may differ only in host.*, {}", OWN_KEYS.join(", ")),
         )
         .next(format!("restart all nodes at once: {}", ctx.command(&format!("up --set {key}=VALUE"))))),
@@ -145,7 +145,10 @@ pub struct Rotation<'a> {
 impl<'a> Rotation<'a> {
     /// Checks the options, and adds them to those of an unfinished rotation. It changes nothing yet.
     pub async fn begin(ctx: &'a Context, options: &Options) -> Res<Rotation<'a>> {
-        crate::cluster::need_three(&ctx.place, "in a rotation, two nodes serve while the third restarts")?;
+        crate::cluster::need_three(
+            &ctx.place,
+            "in a rolling restart, two nodes serve while the third restarts",
+        )?;
         Cluster::load(&ctx.place)?;
         talk::view(&ctx.place).await?;
         let _only = down::only_me(&ctx.place)?;

@@ -55,7 +55,7 @@ pub async fn from_old_data(ctx: &Context, accepted: bool) -> Res<Option<Up>> {
         return Ok(None);
     }
     if !accepted {
-        let why = "the data of an older release is converted even if only one node is readable; confirmed writes \
+        let why = "the data of an older release is converted even if only one node is readable; acknowledged writes \
                    that this node lacks are then lost";
         return Err(Fail::new(Code::Unsafe, "bootstrap needs your confirmation", why)
             .next(format!("with two readable nodes nothing is lost: {}", ctx.command("up")))

@@ -147,7 +147,7 @@ impl Provider for Galera {
         let report = states.report(Service::Sql)?;
         if report.split_off().contains(&slot) {
             let found = format!(
-                "Galera has a split brain: {slot} is a Primary component of its own. Both sides confirm writes, and Galera never merges them."
+                "Galera has a split brain: {slot} is a Primary component of its own. Both sides acknowledge writes, and Galera never merges them."
             );
             let next = format!(
                 "save what only {slot} has, and give its rows up: {} && {}",

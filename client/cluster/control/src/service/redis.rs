@@ -19,7 +19,7 @@ use tonic::async_trait;
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Longest time in which a server sums up all its keys.
 const DIGEST_MAX: Duration = Duration::from_secs(60);
-const MAY_LOSE: &str = "Redis loses what the old primary confirms until the Sentinels make it a replica, which takes some seconds.";
+const MAY_LOSE: &str = "Redis loses what the old primary acknowledges until the Sentinels make it a replica, which takes some seconds.";
 
 pub(super) struct Redis;
 
@@ -87,8 +87,9 @@ impl Provider for Redis {
                 });
             }
             (health.fact("role") == "master" && !health.is_primary).then(|| {
-                let found =
-                    format!("Redis on {slot} is a second primary. The writes that it confirms will be lost.");
+                let found = format!(
+                    "Redis on {slot} is a second primary. The writes that it acknowledges will be lost."
+                );
                 let [heal, kill, up] =
                     ["heal", &format!("kill {slot}/redis"), "up"].map(|words| ctx.command(words));
                 // Under CLIENT PAUSE, the commands of the Sentinels wait too.
@@ -112,7 +113,7 @@ impl Provider for Redis {
         let main = states.view.doors.get(doors::CACHE_FRONT.name).and_then(|door| door.main);
         let main = main.map_or_else(|| "no node".to_owned(), |slot| slot.to_string());
         vec![format!(
-            "The cache's front door, port {}, leads to {main}.",
+            "The cache's proxy, port {}, leads to {main}.",
             states.cluster.block().front(&doors::CACHE_FRONT)
         )]
     }

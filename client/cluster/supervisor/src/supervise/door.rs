@@ -163,7 +163,8 @@ impl Open {
                 view.moves += u64::from(before.is_some());
             });
             let name = |slot: Option<Slot>| slot.map_or_else(|| "none".to_owned(), |slot| slot.to_string());
-            let door = self.passage.door.title.to_owned();
+            // Programs read this fact, so it keeps its released value.
+            let door = self.passage.door.title.replace("proxy", "front door");
             let facts = [("door", door), ("from", name(before)), ("to", name(main))];
             self.supervisor.event("front_door_moved", None, facts.into());
             self.supervisor.show();

@@ -88,7 +88,9 @@ impl StandIn {
                 let carry = async {
                     match node.machines.open(node.slot, door).await {
                         Ok(server) => tunnel::splice(client, server).await,
-                        Err(why) => log(&format!("the door `{door}` of {} did not open: {why}", node.slot)),
+                        Err(why) => {
+                            log(&format!("the listener `{door}` of {} did not open: {why}", node.slot))
+                        }
                     }
                 };
                 tokio::select! {

@@ -75,7 +75,7 @@ fn count_visit(row: &mut Row, visit: &Visit, made: &Made, scale: u32) {
 
 fn findings(row: &Row) -> impl Iterator<Item = String> {
     let all = [
-        (row.lost_orders, "confirmed order", "lost"),
+        (row.lost_orders, "acknowledged order", "lost"),
         (row.doubled_orders, "order", "doubled"),
         (row.doubled_posts, "POST", "run twice"),
         (row.lost_sessions, "session", "lost"),
@@ -236,7 +236,7 @@ mod tests {
     fn each_broken_promise_is_found() {
         let order = [(Method::Post, 9, false, "m1x")];
         for (visits, stored, finding) in [
-            (&order, [&["m11x"][..], &[], &[]], "1 confirmed order lost"),
+            (&order, [&["m11x"][..], &[], &[]], "1 acknowledged order lost"),
             (&order, [&["m1x", "m1x"], &[], &[]], "1 order doubled"),
             (&order, [&["m1x"], &[], &["m9x", "m9x"]], "1 POST run twice"),
             (&order, [&["m1x"], &["m1x"], &[]], "1 order did not reach the partner"),

@@ -122,7 +122,7 @@ pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(End
         let read = load.read(ctx, &door, Some((&trial.ledger, 0)), BACK_MAX).await?;
         let tally = trial.ledger.tally(ALL);
         let kept = format!("each of the {} acknowledged orders is stored, and no refused order was stored", count(tally.yes));
-        let unread = format!("{} orders were confirmed; without --orders, nothing checks that they are stored", count(tally.yes));
+        let unread = format!("{} orders were acknowledged; without --orders, nothing checks that they are stored", count(tally.yes));
         let mut verdict = Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
         let found = if is_checked { verdict.compare(&book, load.label, read) } else { Compared::default() };
         let own = json!({
@@ -162,7 +162,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
     let (ctx, ledger) = (run.ctx, &trial.ledger);
     let main = ctx.until(BACK_MAX, async || Ok(talk::view(&ctx.place).await?.front().main.ok_or(()))).await?;
     let node = main.map_err(|()| {
-        Fail::state("the front door leads nowhere", "no node is ready").next(ctx.command("status"))
+        Fail::state("the proxy leads nowhere", "no node is ready").next(ctx.command("status"))
     })?;
     let fault = deed.to(Target::Node(node)).expect("a node can fail in each way");
     let mend = Mend::before(ctx, fault.clone()).await?;
@@ -177,7 +177,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
         };
         if !ctx.until_true(BACK_MAX, is_back).await? {
             let what = format!(
-                "no order was confirmed for {} s after {node} was {}",
+                "no order was acknowledged for {} s after {node} was {}",
                 BACK_MAX.as_secs(),
                 deed.words()
             );

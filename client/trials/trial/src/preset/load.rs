@@ -107,7 +107,7 @@ pub async fn load(
         let reads = count(looks.yes);
         let kept = match work {
             Work::Bank { .. } => format!("no acknowledged payment was lost, and the total was right in all {reads} reads"),
-            Work::Counter { .. } => format!("no confirmed addition was lost, and none of {reads} reads was too old"),
+            Work::Counter { .. } => format!("no acknowledged addition was lost, and none of {reads} reads was too old"),
         };
         let mut verdict = judge(&**audit.borrow(), &tally, &held, Verdict { kept, ..Verdict::default() });
 let WrongReads { count: wrong_reads, first } = wrong.take();
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn what_contradicts_an_answer_is_invalid() {
-        assert_eq!(word(200, 2, &[199, 199, 199], true), "invalid", "a confirmed addition is lost");
+        assert_eq!(word(200, 2, &[199, 199, 199], true), "invalid", "an acknowledged addition is lost");
         assert_eq!(word(200, 2, &[203, 203, 203], true), "invalid", "a refused addition was done");
         assert_eq!(word(200, 2, &[201, 202, 202], true), "invalid", "two nodes differ");
         assert_eq!(word(200, 2, &[202, 202], false), "invalid");

@@ -87,7 +87,7 @@ pub async fn reads(ctx: &Context, writer: Slot, reader: Slot, rounds: u32) -> Re
     step.done("");
     let median_ms = |f| (trial.ledger.tally(f).latency(50.0).as_secs_f64() * 1e4).round() / 10.0;
     let finding = format!(
-        "{stale} of {rounds} reads on {reader} did not show the write that {writer} had just confirmed"
+        "{stale} of {rounds} reads on {reader} did not show the write that {writer} had just acknowledged"
     );
     let own = json!({ "rounds": rounds, "stale": stale, "write_ms": median_ms("write"), "read_ms": median_ms("read") });
     finish(&trial, stale > 0, finding, own).await
@@ -129,7 +129,7 @@ pub async fn cashiers(ctx: &Context, nodes: [Slot; 2], tries: u32) -> Res<Ended>
     let Counted { confirmed, shown, lost, .. } = counted(ctx, &trial, &load, ALL).await?;
     let (tries, refused) = (2 * tries, trial.ledger.tally(ALL).no);
     let finding = format!(
-        "{confirmed} of {tries} tries were confirmed, and the counter shows {shown}, so {lost} updates were lost"
+        "{confirmed} of {tries} tries were acknowledged, and the counter shows {shown}, so {lost} updates were lost"
     );
     let own =
         json!({ "tries": tries, "confirmed": confirmed, "refused": refused, "shown": shown, "lost": lost });
@@ -177,7 +177,7 @@ pub async fn cache(ctx: &Context, time: Duration) -> Res<(Ended, [Counted; 2])> 
             [counted(ctx, &trial, &zero, zero.label).await?, counted(ctx, &trial, &one, one.label).await?];
         let [lost_0, lost_1] = [both[0].lost, both[1].lost];
         let finding =
-            format!("database 0 has lost {lost_0} confirmed increments, and database 1 has lost {lost_1}");
+            format!("database 0 has lost {lost_0} acknowledged increments, and database 1 has lost {lost_1}");
         Ok((finish(&trial, lost_0 + lost_1 > 0, finding, json!({ "databases": both })).await?, both))
     })
     .await

@@ -107,7 +107,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
             let read = load.read(ctx, front, Some((&trial.ledger, load.clients.start)), ALL_MAX).await?;
             let found = verdict.compare(book, service, read);
             if tally.yes < CONFIRMED_MIN {
-                verdict.doubts.push(format!("the {service} confirmed too few writes for a verdict"));
+                verdict.doubts.push(format!("the {service} acknowledged too few writes for a verdict"));
             }
             let longest_pause_s = (tally.pause.as_secs_f64() - 1.0 / rate).max(0.0);
             let (yes, no, unknown, longest_pause_because) =
@@ -129,7 +129,7 @@ pub async fn shop(ctx: &Context, time: Duration, rate: u32) -> Res<(Ended, Vec<R
             .map(|it| format!("{} in the {}", count(it.found.lost), it.service))
             .collect();
         if !losses.is_empty() && verdict.violations.len() > 1 {
-            let lost = counted(services.iter().map(|it| it.found.lost).sum(), "confirmed write");
+            let lost = counted(services.iter().map(|it| it.found.lost).sum(), "acknowledged write");
             verdict.violations.insert(0, format!("{lost} lost: {}", losses.join(", ")));
         }
         step.done("");

@@ -185,7 +185,8 @@ impl Replica {
         let cut_off = self.is_cut_off(now);
         let late = |storing: &Storing| cut_off || storing.deadline <= now.mono;
         if self.files.contents.storing.iter().any(late) {
-            let why = "no other node has confirmed the content of a write in time, and nothing was changed";
+            let why =
+                "no other node has acknowledged the content of a write in time, and nothing was changed";
             self.fail_storing(late, &Reply::Refused(Refusal::NotPrimary { why: why.to_owned() }));
         }
     }

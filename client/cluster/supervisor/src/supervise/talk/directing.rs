@@ -35,7 +35,7 @@ impl Doors {
 
         serde_json::from_str(&answer).map_err(|_| {
             let why = "the cluster's supervisor has ended, does not answer, or is of an older release";
-            Fail::state("the front doors do not follow the sweep", why).next("plait down, then plait up")
+            Fail::state("the proxies do not follow the sweep", why).next("plait down, then plait up")
         })
     }
 
