@@ -84,6 +84,14 @@ fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
     );
     let operations = large["operations"].as_array().expect("a list");
     assert!(operations.iter().all(|op| op["asked"] != "Request" && op["asked"] != "Request, reads only"));
+
+    let [earlier, wrong] = [0, 1].map(|at| {
+        let id = &large["violations"][0]["operations"][at]["id"];
+        operations.iter().find(|op| op["id"] == *id).expect("both operations are drawn")
+    });
+    let value = |op: &Value| op["got"].as_str().unwrap().parse::<u64>().unwrap();
+    assert!(value(earlier) > value(wrong) && earlier["to_ms"].as_f64() <= wrong["from_ms"].as_f64());
+
     assert!(large["stories"][0]["safe"][0].to_string().contains("not found valid"), "{}", large["stories"]);
     std::fs::remove_dir_all(dir).expect("it is ours");
 }

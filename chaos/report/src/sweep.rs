@@ -42,14 +42,19 @@ fn message(message: &Value) -> String {
         Some(count @ 2..) => format!("<li class=\"note\">{count} other requests</li>"),
         _ => String::new(),
     };
+    let event = message["event"]
+        .as_str()
+        .map(|it| format!("<li class=\"event\">✘ {}</li>", html(it)))
+        .unwrap_or_default();
+    let lost = if message["is_answered"] == false { " lost" } else { "" };
     let (class, run) = if message["run"] == 2 { ("second", "second order, ") } else { ("", "") };
     let (failure, sign) = if message["is_failure"] == true { ("failure", "✘ ") } else { ("", "") };
     let (service, request, answer) =
         (text(&message["service"]), text(&message["request"]), prose(&message["answer"]));
     let lane = message["lane"].as_u64().unwrap_or(1);
     format!(
-        "{skipped}<li class=\"{class}\" style=\"--lane: {lane}\"><div class=\"arrow\"><small>{run}{service}</small> <code>{request}</code></div>\
-         <div class=\"arrow back {failure}\">{sign}{answer}</div></li>\n"
+        "{skipped}{event}<li class=\"{class}\" style=\"--lane: {lane}\"><div class=\"arrow\"><small>{run}{service}</small> <code>{request}</code></div>\
+         <div class=\"arrow back {failure}{lost}\">{sign}{answer}</div></li>\n"
     )
 }
 

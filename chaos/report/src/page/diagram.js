@@ -40,6 +40,10 @@ function makeDiagram(run, box, onChange) {
   function layout() {
     const members = new Map();
     state.anomaly?.members.forEach((m) => m.op && members.set(m.op, members.has(m.op) ? `${members.get(m.op)} ${m.name}` : m.name));
+    for (const { id, name } of run.violations.flatMap((v) => v.operations)) {
+      const op = run.byOp.get(String(id));
+      if (op && !members.has(op)) members.set(op, `${word(name)} of ${op.node}${op.got && op.got.length < 24 ? `: ${op.got}` : ""}`);
+    }
     const light = state.light;
     const bars = [];
     for (const op of run.operations) {
@@ -92,7 +96,7 @@ function makeDiagram(run, box, onChange) {
     // Words stand over what is drawn.
     const [under, sentences] = bands();
     clip.append(under, grid(), rolesOf(), arrowsOf(marks.arrows.filter(isElement)), sentences, ticksOf(onCanvas ? [] : marks.ticks, marks.ticks),
-      barsOf(marks.bars.filter(isElement)), edgesOf(marks.bars), violationsOf(), cursorOf());
+      violationsOf(), barsOf(marks.bars.filter(isElement)), edgesOf(marks.bars), cursorOf());
     picture.setAttribute("aria-label", `Space-time diagram from ${seconds(state.a)} to ${seconds(state.b)}: ${many(marks.bars.length, "operation")}, ${many(marks.ticks.length, "event")}, ${many(marks.inWindow, "message")}`);
     box.dataset.marks = onCanvas ? "canvas" : "svg";
     onChange({ ...state, inWindow: marks.inWindow, crowded: marks.crowded });
@@ -105,7 +109,7 @@ function makeDiagram(run, box, onChange) {
     run.clients.forEach((c, i) => {
       const y = clientY.get(c);
       if (i % 2 === 0) g.append(draw("rect", { x: gutter(), y, width: plotWidth() + 6, height: clientHeight, class: "stripe" }));
-      if (i % step === 0) label(state.width < 560 ? c : `client ${c}`, y + clientHeight / 2 + 4, "client");
+      if (i % step === 0) label(state.width < 560 ? c : run.checkers.has(c) ? "checker" : `client ${c}`, y + clientHeight / 2 + 4, "client");
     });
     for (const n of run.nodes) {
       const y = nodeY.get(n);
@@ -189,10 +193,12 @@ function makeDiagram(run, box, onChange) {
     for (const t of all) {
       const rows = taken.get(t.e.node) ?? taken.set(t.e.node, [-Infinity, -Infinity]).get(t.e.node);
       const row = rows.findIndex((end) => end < t.x);
-      const say = t.e.say.length > 44 ? `${t.e.say.slice(0, 43)}…` : t.e.say;
+      const say = t.e.say.length > 52 ? `${t.e.say.slice(0, 51)}…` : t.e.say;
       // Where they stand close together nobody could tell which word belongs to which tick.
       if (row < 0 || all.length > 150) continue;
       rows[row] = t.x + say.length * 5.4 + 8;
+      // The pointer shows a label for which there is no room.
+      if (rows[row] > state.width) continue;
       g.append(draw("text", { x: t.x + 2, y: t.y + 22 + row * 11 }, say));
     }
     return g;
@@ -215,8 +221,11 @@ function makeDiagram(run, box, onChange) {
 
   const tag = (b) => {
     const from = Math.max(b.x, gutter()), w = b.name.length * 7 + 8;
-    const left = b.w > w + 30 || from + b.w + w > state.width ? from + 2 : b.x + b.w + 3;
+    const beside = from + b.w + w > state.width ? Math.max(from - w - 3, gutter()) : b.x + b.w + 3;
+    const left = b.w > w + 30 ? from + 2 : beside;
     const y = b.y + b.h / 2;
+    // A long label on a filled box would look like another bar.
+    if (b.name.includes(" of ")) return [draw("text", { class: "label", x: left + 2, y: y + 4 }, b.name)];
     return [draw("rect", { class: "tag", x: left, y: y - 7, width: w, height: 14, rx: 3 }),
       draw("text", { class: "tag", x: left + w / 2, y: y + 4, "text-anchor": "middle" }, b.name)];
   };
@@ -251,11 +260,11 @@ function makeDiagram(run, box, onChange) {
 
   function violationsOf() {
     const g = draw("g", { class: "violations" });
-    for (const v of run.violations) {
+    for (const [row, v] of run.violations.entries()) {
       if (v.at === null || v.at < state.a || v.at > state.b) continue;
       const px = x(v.at), right = px > state.width - 140;
       g.append(draw("line", { x1: px, x2: px, y1: 20, y2: height - BOTTOM }),
-        draw("text", { x: px + (right ? -5 : 5), y: height - BOTTOM - 4, "text-anchor": right ? "end" : "start" }, `✗ ${v.invariant}`));
+        draw("text", { x: px + (right ? -5 : 5), y: nodesTop + 14 + row * 14, "text-anchor": right ? "end" : "start" }, `✗ ${v.invariant}`));
     }
     return g;
   }

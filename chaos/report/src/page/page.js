@@ -126,8 +126,9 @@ function toFound() {
   if (found.chosen && windowOfAnomaly(run, found.chosen)) return found.go(found.chosen);
   const v = run.violations.find((v) => v.at !== null);
   if (!v) return whole();
-  const width = Math.min((run.to - run.from) * 0.04, 800);
-  diagram.show(v.at - width * 0.85, v.at + width * 0.15);
+  const named = v.operations.map(({ id }) => run.byOp.get(String(id))?.from ?? v.at);
+  const width = Math.max(Math.min((run.to - run.from) * 0.04, 800), ...named.map((from) => (v.at - from) * 1.7));
+  diagram.show(v.at - width * 0.62, v.at + width * 0.38);
 }
 const somethingFound = run.anomalies.some((a) => windowOfAnomaly(run, a)) || run.violations.some((v) => v.at !== null);
 

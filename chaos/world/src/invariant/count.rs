@@ -36,13 +36,11 @@ impl Count {
         let most = self.begun - self.refused;
         if value < floor {
             return Err(format!(
-                "a read finds the counter at {value}, although {floor} increments were acknowledged or read before it began"
+                "a read finds the counter at {value}, although it had reached {floor} before the read began"
             ));
         }
         if value > most {
-            return Err(format!(
-                "a read finds the counter at {value}, although at most {most} increments can have happened"
-            ));
+            return Err(format!("a read finds the counter at {value}, although it can be at most {most}"));
         }
         self.seen_max = self.seen_max.max(value);
         Ok(())

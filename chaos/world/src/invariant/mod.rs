@@ -52,6 +52,12 @@ pub struct Violation {
     pub invariant: String,
     pub at_ns: u64,
     pub what: String,
+    /// The operation whose answer has shown it.
+    #[serde(skip)]
+    pub operation: Option<u64>,
+    /// An earlier operation that this answer contradicts.
+    #[serde(skip)]
+    pub contradicts: Option<u64>,
 }
 
 impl fmt::Display for Violation {
@@ -77,6 +83,8 @@ const VIOLATIONS_MAX: usize = 8;
 #[derive(Debug, Default)]
 pub struct Judge {
     pub now_ns: u64,
+    /// The operation whose answer is being checked.
+    pub operation: Option<u64>,
     /// True if the cluster has one node.
     pub is_single: bool,
     /// True if the plan has any fault.
@@ -118,8 +126,19 @@ impl Judge {
     }
 
     pub fn broken(&mut self, invariant: &str, what: String) {
+        self.contradicted(invariant, what, None);
+    }
+
+    /// Notes a violation by an answer that `contradicts` an earlier operation.
+    pub fn contradicted(&mut self, invariant: &str, what: String, contradicts: Option<u64>) {
         if self.violations.len() < VIOLATIONS_MAX {
-            self.violations.push(Violation { invariant: invariant.to_owned(), at_ns: self.now_ns, what });
+            self.violations.push(Violation {
+                invariant: invariant.to_owned(),
+                at_ns: self.now_ns,
+                what,
+                operation: self.operation,
+                contradicts,
+            });
         }
     }
 

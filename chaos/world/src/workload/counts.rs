@@ -5,16 +5,19 @@ use crate::invariant::Judge;
 use crate::invariant::count::Count;
 use plait_base::Slot;
 use plait_sql::StepResult;
+use std::collections::BTreeMap;
 
 pub struct Counts {
     /// Name of a counter in error messages.
     name: &'static str,
     counts: Vec<Count>,
+    /// By a counter and a value, the operation that has first shown it to be at least that.
+    witnesses: BTreeMap<(usize, i64), Option<u64>>,
 }
 
 impl Counts {
     pub fn new(name: &'static str, keys: u32) -> Counts {
-        Counts { name, counts: vec![Count::default(); keys.max(1) as usize] }
+        Counts { name, counts: vec![Count::default(); keys.max(1) as usize], witnesses: BTreeMap::new() }
     }
 
     pub fn len(&self) -> usize {
@@ -23,6 +26,15 @@ impl Counts {
 
     pub fn of(&mut self, key: usize) -> &mut Count {
         &mut self.counts[key]
+    }
+
+    fn note_witness(&mut self, key: usize, judge: &Judge) {
+        self.witnesses.entry((key, self.counts[key].floor())).or_insert(judge.operation);
+    }
+
+    pub fn acknowledged(&mut self, key: usize, judge: &Judge) {
+        self.counts[key].acknowledged();
+        self.note_witness(key, judge);
     }
 
     /// Steps that insert the rows of all counters.
@@ -37,8 +49,15 @@ impl Counts {
             None => Err("it is gone".to_owned()),
         };
         if let Err(why) = found {
-            judge.broken("count", format!("{} {key} on {slot}: {why}", self.name));
+            let witness =
+                self.witnesses.range((key, 0)..=(key, floor)).next_back().filter(|_| value < Some(floor));
+            judge.contradicted(
+                "count",
+                format!("{} {key} on {slot}: {why}", self.name),
+                witness.and_then(|it| *it.1),
+            );
         }
+        self.note_witness(key, judge);
     }
 
     /// Checks a read at the end of the run.

@@ -156,7 +156,7 @@ impl Workload for Ddl {
             (Op::Read { key, floor }, Outcome::Yes) => {
                 self.row(key, floor, end.results, end.at.slot, judge);
             }
-            (Op::Rewrite { key, .. }, Outcome::Yes) => self.counts.of(key).acknowledged(),
+            (Op::Rewrite { key, .. }, Outcome::Yes) => self.counts.acknowledged(key, judge),
             (Op::Rewrite { key, counted: true, .. }, Outcome::No) => self.counts.of(key).refused(),
             _ => {}
         }

@@ -132,7 +132,7 @@ impl Workload for Increments {
                 self.counts.read(op.key, op.floor, value, end.at.slot, judge);
             }
             (Kind::Read, _) => {}
-            (_, Outcome::Yes) => self.counts.of(op.key).acknowledged(),
+            (_, Outcome::Yes) => self.counts.acknowledged(op.key, judge),
             (_, Outcome::No) if op.counted => self.counts.of(op.key).refused(),
             _ => {}
         }

@@ -98,7 +98,7 @@ impl Workload for Locks {
                 self.counts.read(op.key, op.floor, value, end.at.slot, judge);
             }
             _ if op.looks => {}
-            Outcome::Yes => self.counts.of(op.key).acknowledged(),
+            Outcome::Yes => self.counts.acknowledged(op.key, judge),
             Outcome::No if op.counted => self.counts.of(op.key).refused(),
             _ => {}
         }

@@ -86,7 +86,7 @@ impl Workload for TableLocks {
             defect(end, judge);
         }
         match end.outcome {
-            Outcome::Yes => self.counts.of(op.key).acknowledged(),
+            Outcome::Yes => self.counts.acknowledged(op.key, judge),
             Outcome::No if op.counted => self.counts.of(op.key).refused(),
             _ => {}
         }

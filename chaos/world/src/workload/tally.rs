@@ -21,7 +21,7 @@ pub struct Op {
 
 impl Tally {
     pub fn new(plan: LoadPlan) -> Tally {
-        let counts = Counts::new("tally", plan.keys);
+        let counts = Counts::new("named counter", plan.keys);
         Tally { plan, counts }
     }
 
@@ -71,7 +71,7 @@ impl Workload for Tally {
                 let floor = op.floor + i64::from(op.adds);
                 self.counts.read(op.key, floor, Some(*value), end.at.slot, judge);
                 if op.adds {
-                    self.counts.of(op.key).acknowledged();
+                    self.counts.acknowledged(op.key, judge);
                 }
             }
             (_, Outcome::No) if op.adds && began => self.counts.of(op.key).refused(),

@@ -72,7 +72,7 @@ impl Workload for Turns {
     fn done(&mut self, op: Op, end: &End, judge: &mut Judge) {
         defect(end, judge);
         match end.outcome {
-            Outcome::Yes => self.counts.of(op.key).acknowledged(),
+            Outcome::Yes => self.counts.acknowledged(op.key, judge),
             Outcome::No if op.counted => self.counts.of(op.key).refused(),
             _ => {}
         }

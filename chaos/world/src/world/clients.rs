@@ -282,7 +282,10 @@ impl World {
             judge: &mut self.judge,
             draws: &mut client.draws,
         };
-        self.loads[client.load].run(client.local, stage, last, &mut run)
+        run.judge.operation = Some(run.at.op);
+        let next = self.loads[client.load].run(client.local, stage, last, &mut run);
+        self.judge.operation = None;
+        next
     }
 
     /// Sends a request after a pause of `think_ns`.
@@ -594,7 +597,9 @@ impl World {
         }
         let end = End { at: running.at, outcome, results, error, reply, begun_ns: running.begun_ns };
         let client = &self.clients[c];
+        self.judge.operation = Some(running.at.op);
         self.loads[client.load].done(client.local, &end, &mut self.judge);
+        self.judge.operation = None;
         self.check_contents();
         if running.writes {
             match outcome {

@@ -8,6 +8,7 @@ pub(crate) mod show;
 use crate::hunt::{self, Hunt};
 use crate::{bank, explain, live, replay, shrink, twin, zoo_table};
 use clap::{Args, Parser, Subcommand};
+use plait_control::text::counted;
 use plait_load::span;
 use plait_play::replay::run;
 use plait_world::plan::{self, Plan};
@@ -429,8 +430,8 @@ fn run_one(plan: &Plan, again: &str, level: Option<Level>, print_plan: bool, jso
         return Ok(ExitCode::SUCCESS);
     }
     let result = run(plan, true, level).and_then(|report| {
-        // Rerun a failed run to record its story (a readable event log).
-        let told = report.verdict == Verdict::Invalid && level.is_none();
+        // The JSON of a failed run has its events, so it runs again to record them.
+        let told = json && report.verdict == Verdict::Invalid && level.is_none();
         if told {
             run(plan, true, Some(Level::Story)).map(|again| (report, again.story))
         } else {
@@ -535,15 +536,15 @@ fn zoo_verb(bug: Option<String>, seeds: u64, ranges: u64, jobs: usize, profile: 
 pub fn line(report: &Report) -> String {
     let c = &report.counts;
     let mut line = format!(
-        "seed {}: {} ({} acknowledged, {} refused, {} unknown, {} reads; {} faults in effect, {} terms)",
+        "seed {}: {} ({} acknowledged, {} refused, {} unknown, {}; {} in effect, {})",
         report.seed,
         report.verdict.word(),
         c.yes,
         c.no,
         c.unknown,
-        c.reads,
-        report.effects(),
-        c.terms
+        counted(c.reads, "read"),
+        counted(report.effects().into(), "fault"),
+        counted(c.terms, "term")
     );
     if let Some(violation) = report.violations.first() {
         line += &format!("\n  {violation}");

@@ -83,7 +83,7 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
         .violations
         .iter()
         .filter(|v| broken.insert(&v.invariant))
-        .map(|v| json!({ "invariant": v.invariant, "at_ms": ms(v.at_ns), "what": v.what }))
+        .map(|v| json!({ "invariant": v.invariant, "at_ms": ms(v.at_ns), "what": v.what, "operations": labels(v) }))
         .collect();
     // The whole run has a verdict too, because invariants are checked after every step.
     let c = &report.counts;
@@ -102,6 +102,12 @@ pub fn of_run(plan: &Plan, report: &Report, command: &str) -> Value {
     });
     stories::add(&mut data);
     data
+}
+
+/// The operations that a violation is about, each with its label in the diagram.
+fn labels(violation: &plait_world::invariant::Violation) -> Vec<Value> {
+    let both = [(violation.contradicts, "earlier answer"), (violation.operation, "wrong answer")];
+    both.into_iter().filter_map(|(op, name)| Some(json!({ "id": OTHERS + op?, "name": name }))).collect()
 }
 
 /// Returns the report's title. For a failed run, the title names the failure, and the faults that it is shown to

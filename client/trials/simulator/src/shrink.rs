@@ -11,6 +11,7 @@ mod ddmin;
 mod passes;
 pub mod table;
 
+use plait_control::text::counted;
 use plait_world::invariant::{Violation, same};
 use plait_world::plan::Plan;
 use plait_world::run::{OurBug, Report, Verdict, run};
@@ -180,11 +181,11 @@ pub fn verb(plan: Plan, budget: Budget, out: Option<&Path>, as_json: bool) -> Re
         println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
     } else {
         println!(
-            "{}: {} of {} faults and {} transactions left, {} ms; {} runs in {:.1} s; {} of {REPLAYS} replays the same",
+            "{}: {} of {} and {} left, {} ms; {} runs in {:.1} s; {} of {REPLAYS} replays the same",
             shrunk.violation.invariant,
             small.faults.len(),
-            plan.faults.len(),
-            shrunk.ops,
+            counted(plan.faults.len() as u64, "fault"),
+            counted(shrunk.ops as u64, "transaction"),
             small.span_ms,
             shrunk.runs,
             shrunk.took.as_secs_f64(),

@@ -1,20 +1,57 @@
 //! Prints a run in readable form: the plan, the story (event log), the verdict, and the command to reproduce
 //! the run.
 
+use plait_control::aim::plain;
 use plait_control::text::counted;
-use plait_world::plan::{FaultKind, PROFILES, Plan, Point};
+use plait_world::plan::{Fault, FaultKind, PROFILES, Plan, Point};
 use plait_world::run::{Report, Verdict};
 use plait_world::world::story::{Level, Line};
 use plait_world::zoo::Bug;
 use serde_json::json;
+use std::collections::BTreeSet;
 
-/// All events in the last `FULL_NS` nanoseconds before the violation are printed. Node events are printed for
-/// a longer period, the last `NEAR_NS` nanoseconds.
-const FULL_NS: u64 = 400_000_000;
-const NEAR_NS: u64 = 4_000_000_000;
+/// The summary of a failed run has the faults that were active within this time before its first violation.
+const NEAR_MS: u64 = 2_000;
+const NEAR_FAULTS_MAX: usize = 6;
+/// A violation's text is cut to this length in the summary.
+const VIOLATION_CHARS_MAX: usize = 240;
 
-/// Prints the report of a run. `again` is the command that repeats the run. Without a `level`, only the end of its
-/// story is printed.
+fn print_fault(fault: &Fault) {
+    println!(
+        "  {:>6.2}–{:.2} s  {}",
+        fault.at_ms as f64 / 1e3,
+        fault.until_ms as f64 / 1e3,
+        fault.kind.say()
+    );
+}
+
+/// Prints a failed run on one screen.
+fn summary(plan: &Plan, report: &Report, again: &str) {
+    println!("{}", super::line(report).lines().next().unwrap_or_default());
+    let mut shown = BTreeSet::new();
+    for violation in report.violations.iter().filter(|it| shown.insert((&it.invariant, &it.what))) {
+        println!("BROKEN  {}", plain(&violation.to_string(), VIOLATION_CHARS_MAX));
+    }
+    report.why.iter().for_each(|why| println!("  {why}"));
+
+    let at_ms = report.violations.first().map_or(report.simulated_ms, |it| it.at_ns / 1_000_000);
+    let mut near: Vec<&Fault> =
+        plan.faults.iter().filter(|it| it.at_ms <= at_ms && it.until_ms + NEAR_MS >= at_ms).collect();
+    near.sort_by_key(|it| at_ms.abs_diff(it.at_ms).min(at_ms.abs_diff(it.until_ms)));
+    near.truncate(NEAR_FAULTS_MAX);
+    near.sort_by_key(|it| it.at_ms);
+    println!("\nfaults near it ({} of {})", near.len(), plan.faults.len());
+    near.into_iter().for_each(print_fault);
+
+    // Both `run` and `replay` are the third word.
+    let arguments = again.splitn(4, ' ').nth(3).unwrap_or_default();
+    println!("\nreplay: {again} --story");
+    println!("shrink: plait chaos shrink {arguments}");
+    println!("draw:   plait chaos report {arguments}");
+    report.hash.iter().for_each(|hash| println!("  hash {hash}"));
+}
+
+/// Prints the report of a run. `again` is the command that repeats the run. Without a `level`, a failed run gets a summary.
 pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, as_json: bool) {
     if as_json {
         let mut value = serde_json::to_value(report).expect("a report is JSON");
@@ -23,44 +60,35 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
         println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
         return;
     }
+    if level.is_none() && report.verdict == Verdict::Invalid {
+        return summary(plan, report, again);
+    }
+
     let bug = plan.bug.as_ref().map_or(String::new(), |b| format!(", bug {b}"));
     println!(
-        "seed {} · {}{bug} · {} s simulated",
+        "seed {} · profile {}{bug} · {} s simulated",
         plan.seed,
         plan.profile,
         if plan.is_endless() { report.simulated_ms } else { plan.span_ms } / 1000
     );
     for load in &plan.loads {
         println!(
-            "  {}: {} over {}",
+            "  {}: the workload {} over {}",
             counted(load.clients.into(), "client"),
             load.kind,
             counted(load.keys.into(), "key")
         );
     }
-    for fault in &plan.faults {
-        println!(
-            "  {:>6.2}–{:.2} s  {}",
-            fault.at_ms as f64 / 1e3,
-            fault.until_ms as f64 / 1e3,
-            fault.kind.say()
-        );
-    }
+    plan.faults.iter().for_each(print_fault);
     if !report.story.is_empty() {
         println!("\nwhat happened");
-        let end_ns = report.violations.first().map_or(u64::MAX, |v| v.at_ns);
-        let lines: Vec<&Line> =
-            report.story.iter().filter(|l| level.is_some() || matters(l, end_ns)).collect();
-        for line in &lines {
+        for line in &report.story {
             // With `--events`, each event keeps its name and all its facts.
             if level == Some(Level::Events) {
                 println!("{line}");
             } else {
                 println!("{}", in_words(line));
             }
-        }
-        if lines.len() < report.story.len() {
-            println!("({} of {} lines; all of them with --story)", lines.len(), report.story.len());
         }
     }
     println!("");
@@ -74,7 +102,7 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
     if report.verdict == Verdict::Valid {
         let c = &report.counts;
         println!(
-            "  healed after {} ms; {} frames, {} syncs, {}, {}, {}; {} chains, {} acknowledgements, {} leases checked",
+            "  healed after {} ms; {} messages, {} syncs, {}, {}, {}; {} state hashes, {} acknowledgements, {} leases checked",
             c.healed_after_ms,
             c.frames,
             c.syncs,
@@ -97,12 +125,6 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
 /// The line of a story, with a node's event as a sentence.
 pub fn in_words(line: &Line) -> Line {
     Line { what: plait_report::stories::sentence(&line.who, &line.what), ..line.clone() }
-}
-
-fn matters(line: &Line, end_ns: u64) -> bool {
-    let before_ns = end_ns.saturating_sub(line.at_ns);
-    let by_client = line.who.starts_with("client");
-    before_ns <= FULL_NS || line.fault.is_some() || before_ns <= NEAR_NS && !by_client
 }
 
 pub fn list(as_json: bool) {
