@@ -90,3 +90,25 @@ fn the_foreground_and_its_cluster_end_together() {
     assert_ne!(service.end(WAIT_MAX).code, Some(0));
     cluster.plait(&["wait", "--for", "down"]).ok();
 }
+
+#[test]
+fn a_kill_during_the_first_files_leaves_none_of_their_data() {
+    let cluster = Cluster::new("service-init-kill");
+    cluster
+        .shell("mkdir init; echo 'CREATE TABLE t SELECT 7 n' > init/1.sql; echo 'DO SLEEP(600)' > init/2.sql")
+        .ok();
+
+    let start = cluster.begin(&["up", "--init-dir", &cluster.home.join("init").to_string_lossy()]);
+    wait::until("the first file is loaded", WAIT_MAX, || {
+        let read = cluster.shell("plait --data-dir \"$PLAIT_HOME/.init\" sql -e 'SELECT n FROM t'");
+        (read.code == Some(0)).then_some(()).ok_or(read.err)
+    });
+    start.process().expect("it runs").signal(libc::SIGKILL);
+    start.end(WAIT_MAX);
+    assert!(!cluster.dir().exists());
+
+    cluster
+        .shell("rm init/2.sql; plait up --init-dir init && plait sql -e 'SELECT SUM(n) FROM t' | grep -w 7")
+        .ok();
+    cluster.down();
+}

@@ -190,6 +190,8 @@ fn an_application_in_another_namespace_does_all_of_the_guide() {
     assert_ne!(service.end(WAIT_MAX).code, Some(0));
     let (_owned, service) = compose.start_service();
     compose.has_both_orders_over_tls();
+    let write = "redis-cli -h plait -p 13307 -a \"$PLAIT_PASSWORD\" --tls --cacert ca.pem INCR n";
+    compose.prints(&format!("{EXEC} plait aim refused INCR --cache; {write}"), "READONLY");
 
     compose.signal_service("TERM");
     service.end(WAIT_MAX).ok();

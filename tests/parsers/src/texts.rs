@@ -4,7 +4,7 @@ use plait_base::lexer::{Kind, Lexer};
 use plait_check::{Ask, Format, Workload};
 use plait_wire::mysql::{literal, split};
 
-/// No statement has a quote or comment that is open, and none makes the conversion to text panic. Without `DELIMITER`,
+/// No statement has a quote or comment that is open, and none makes the conversion to text panic. Without the client's own commands,
 /// the statements together have the same tokens as the whole script, so nothing that was a comment runs.
 pub fn sql_script(script: &[u8]) {
     let Ok(statements) = split::all(script) else { return };
@@ -17,7 +17,19 @@ pub fn sql_script(script: &[u8]) {
     let is_old_macintosh = has(b"\r") && !has(b"\n");
     // The lexer leaves the end of `/*! … */` to the parser, and `--` at the end of a text begins a comment.
     if !(is_old_macintosh
-        || [&b"delimiter"[..], b"\xef\xbb\xbf", b"999999\\-", b"*/*", b"--;"].into_iter().any(has))
+        || [
+            &b"delimiter"[..],
+            b"use ",
+            b"use\t",
+            b"use`",
+            b"\\g",
+            b"\xef\xbb\xbf",
+            b"999999\\-",
+            b"*/*",
+            b"--;",
+        ]
+        .into_iter()
+        .any(has))
     {
         assert_eq!(
             statements.iter().flat_map(|statement| tokens(&statement.bytes)).collect::<Vec<_>>(),

@@ -2,7 +2,8 @@
 //!
 //! A statement ends at the delimiter, outside quotes and comments. `DELIMITER` at the beginning of a statement chooses
 //! another one. The script is bytes, because a dump has binary values between its quotes.
-//! Invariant: a statement keeps all its bytes and comments, so the server reads what the script says.
+//! `\g` and `\G` end a statement too, and a line with only `use NAME` becomes one.
+//! Invariant: any other statement keeps all its bytes and comments, so the server reads what the script says.
 
 use plait_base::lexer::{Kind, Lexer, Token};
 
@@ -109,6 +110,18 @@ impl Splitter {
             Kind::Word if is_first && line[start..end].eq_ignore_ascii_case(b"delimiter") => {
                 return self.choose(line, end);
             }
+            Kind::Word
+                if is_first
+                    && line[start..end].eq_ignore_ascii_case(b"use")
+                    && self.take_use(&line[end..]) =>
+            {
+                ended.extend(self.take());
+                return Ok(line.len());
+            }
+            Kind::Sign(b'\\') if !self.in_hint && matches!(line.get(end), Some(b'g' | b'G')) => {
+                ended.extend(self.take());
+                return Ok(end + 1);
+            }
             Kind::Hint
                 if is_first
                     && line[end..].strip_prefix(b"!").unwrap_or(&line[end..]).starts_with(SANDBOX) =>
@@ -153,6 +166,24 @@ impl Splitter {
             self.statement.bytes.extend(carriage_return.map(|_| b'\n'));
         }
         Ok(end)
+    }
+
+    /// Takes the `rest` of a line after `use`, if only the client would understand it: the name has a hyphen, or no delimiter follows.
+    fn take_use(&mut self, rest: &[u8]) -> bool {
+        let delimited = rest.trim_ascii().strip_suffix(&self.delimiter[..]);
+        let word = delimited.unwrap_or(rest).trim_ascii();
+        let name = match word {
+            [b'`', name @ .., b'`'] if delimited.is_none() => name,
+            _ => word,
+        };
+
+        let is_name = name.first().is_some_and(u8::is_ascii_alphanumeric)
+            && name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte));
+        let is_command = is_name && (name.contains(&b'-') || delimited.is_none() && rest.ends_with(b"\n"));
+        if is_command {
+            self.statement.bytes = [b"USE `", name, b"`"].concat();
+        }
+        is_command
     }
 
     /// Takes the word after `DELIMITER`, which ends at `at`. The word may be in quotes.
@@ -210,6 +241,11 @@ mod tests {
             ("\u{feff}a;\r\n-- b;\r\n\u{feff}c;\r\n", &["a", "c"]),
             ("-- a;\rb\r-- c;\rd;\re", &["b\r-- c;\n\rd", "e"]),
             ("DELIMITER //\na; b//\ndelimiter '$$'\nEND$$ c $$\nDELIMITER ;\nd;", &["a; b", "END", "c", "d"]),
+            (
+                "use a\r\nUSE a-b;\nuse `c`\nuse d;\nuse\ne;",
+                &["USE `a`", "USE `a-b`", "USE `c`", "use d", "use\ne"],
+            ),
+            ("a '\\G' 1\\G b \\N\\g;", &["a '\\G' 1", "b \\N"]),
             ("SELECT 1 AS\ndelimiter ;", &["SELECT 1 AS\ndelimiter"]),
             ("/*M!999999\\- enable the sandbox mode */ \n/*!999999\\- too */\na", &["a"]),
         ] {

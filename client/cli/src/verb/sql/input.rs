@@ -34,13 +34,17 @@ impl<R: BufRead> Lines<R> {
         match self.read() {
             Ok(()) => Ok(Some(&self.line[..]).filter(|line| !line.is_empty())),
             Err(error)
-                if matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
+                if self.is_decoded()
+                    && matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) =>
             {
                 let why = "it begins as UTF-16, but a later part is not valid UTF-16";
                 Err(Fail::new(Code::Invalid, "the rest of the script is not run", why)
                     .next("save the file as UTF-8"))
             }
-            Err(error) => Err(Fail::unfit("can't read the script", error.to_string())),
+            Err(error) => {
+                Err(Fail::unfit("can't read the script", error.to_string())
+                    .next("check that its file is whole"))
+            }
         }
     }
 

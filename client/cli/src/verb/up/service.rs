@@ -45,7 +45,10 @@ fn sql_files(ctx: &Ctx, dir: &Path) -> Res<Vec<PathBuf>> {
 }
 
 async fn load(ctx: &Ctx, path: &Path) -> Res<()> {
-    let file = File::open(path).map_err(|error| Fail::file("read", path, &error))?;
+    let file = File::open(path).map_err(|error| {
+        Fail::usage(format!("can't read {}", path.display()), error.to_string())
+            .next("mount it too, and let this user read it")
+    })?;
     let input: Box<dyn Read> =
         if has_ending(path, &[".gz"]) { Box::new(MultiGzDecoder::new(file)) } else { Box::new(file) };
 
