@@ -114,6 +114,9 @@ $programs = [
         $found = $reader->execute_query('SELECT 1 FROM order_keys WHERE name = ?', [getenv('PLAIT_ORDER')]);
         $found->num_rows > 0 && $send($store);
     },
+    'look-first' => fn () => $retry(function () use ($connect, $send, $store, $order): void {
+        $connect()->query("SELECT 1 FROM orders WHERE name = '$order'")->num_rows > 0 || $send($store);
+    }),
     'push' => fn () => $redis()->rPush('orders', $order),
     'lock' => function () use ($redis, $connect): void {
         $redis()->set('lock', '1', ['nx']) || exit(1);
@@ -196,6 +199,41 @@ $programs = [
                     $due[$job] = microtime(true) + 6;
                 }
             }
+        }
+    },
+    'locking-worker' => function () use ($connect): void {
+        for ($db = $connect();; usleep(50_000)) {
+            $db->query('BEGIN');
+            foreach ($db->query('SELECT name FROM jobs LIMIT 1 FOR UPDATE')->fetch_all() as [$job]) {
+                $db->query("INSERT INTO orders (name) VALUES ('$job')");
+                $db->query("DELETE FROM jobs WHERE name = '$job'");
+            }
+            $db->query('COMMIT');
+        }
+    },
+    // After its restart, it polls a job until its own lease of that job has expired.
+    'leasing-worker' => function () use ($connect, $send, $redis): void {
+        for ($db = $connect(), $cache = $redis();; usleep(200_000)) {
+            foreach ($db->query('SELECT name FROM jobs')->fetch_all() as [$job]) {
+                if ($cache->set("lease:$job", '1', ['nx', 'ex' => 15])) {
+                    $send("INSERT INTO orders (name) VALUES ('$job')", "DELETE FROM jobs WHERE name = '$job'");
+                }
+            }
+        }
+    },
+    // Its two threads take turns, and a conflict breaks one for good.
+    'limping-server' => function (string $path) use ($send): void {
+        @unlink($path);
+        $server = stream_socket_server("unix://$path");
+        $isBroken = [false, false];
+        for ($thread = 0; $client = stream_socket_accept($server, -1); $thread = 1 - $thread) {
+            $name = trim(fgets($client));
+            try {
+                $isBroken[$thread] || $send("INSERT INTO orders (name) VALUES ('$name')") && fwrite($client, 'ok');
+            } catch (Exception $error) {
+                $isBroken[$thread] = $error->getCode() === 1213;
+            }
+            fclose($client);
         }
     },
     'restless-worker' => function () use ($send): void {

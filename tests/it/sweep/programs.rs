@@ -80,6 +80,7 @@ pub fn finds_each_single_fault(cluster: &Cluster) {
         ("server-error", &[], "ambiguous-commit", "doubled"),
         ("ignored-conflict", &[], "conflict", "lost"),
         ("lock-wait", &[], "lock-timeout", "doubled"),
+        ("look-first", &["--late-commits"], "commit-late", "doubled"),
         ("reader", &["--stale-reads"], "stale-read", "lost"),
         ("push", &["--lost-writes"], "write-lost", "lost"),
     ] {

@@ -119,3 +119,34 @@ fn a_worker_that_never_starts_or_never_rests_is_named() {
         );
     }
 }
+
+#[test]
+#[ignore = "nightly"]
+fn a_server_with_one_broken_thread_does_not_work_again() {
+    let Some(cluster) = start("sweep-limp") else { return };
+    let case = format!("--case=conflict:{INSERT}");
+    let options =
+        ["--worker", &program("limping-server pool"), "--wait-limit=5s", "--autocommit-conflicts", &case];
+    assert_eq!(verdict(&sweep(&cluster, "ask pool", &options), 1)["findings"][0]["harm"], "stuck");
+}
+
+#[test]
+#[ignore = "nightly"]
+fn the_races_of_a_lone_worker_need_no_galera() {
+    let Some(cluster) = start("sweep-lone") else { return };
+    let swept = verdict(&sweep(&cluster, "enqueue", &["--worker", &program("locking-worker")]), 0);
+    assert!(failures(&swept, "sound").contains("race"));
+}
+
+#[test]
+#[ignore = "nightly"]
+fn a_job_that_waits_for_its_lease_belongs_to_its_case() {
+    let Some(cluster) = start("sweep-lease") else { return };
+    let cases = ["request-lost", "crash"].map(|failure| format!("--case={failure}:{INSERT}"));
+    let options =
+        ["--reset", "--orders", ORDERS, "--worker", &program("leasing-worker"), &cases[0], &cases[1]];
+
+    let swept = verdict(&sweep(&cluster, "enqueue", &options), 1);
+    assert_eq!(failures(&swept, "sound"), ["request-lost"].into());
+    assert_eq!(failures(&swept, "harmful"), ["crash"].into());
+}

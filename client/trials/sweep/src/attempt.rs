@@ -1,6 +1,7 @@
 //! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
 
 use crate::cases::{Fate, NEEDS_GALERA, Tried};
+use crate::data::Reading;
 use crate::judge::{Damage, Harm};
 use crate::references::{FOR_NEW, FOR_UNSTEADY};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
@@ -16,6 +17,10 @@ use tokio::time::sleep;
 const LEAKS_MAX: usize = 32;
 /// So many runs after a case follow each other without a pause. Each may only have met a closed connection.
 const QUICK_RETRIES: usize = 3;
+/// Only some processes of a server may be broken. So it must succeed this often in a row for each run that has failed.
+const STREAK_PER_FAILURE: usize = 4;
+const STREAK_MIN: usize = 2;
+const STREAK_MAX: usize = 16;
 
 /// One run of a case, and what has followed it.
 struct Episode {
@@ -30,12 +35,24 @@ fn complaint(ran: &Ran) -> String {
 }
 
 impl Runner<'_> {
-    /// Runs the command without a fault until it works. Returns its last run, as `Err` if it does not within `limit`.
-    async fn recover(&mut self, prepares: bool, limit: Duration) -> Res<Result<Ran, Ran>> {
+    /// Runs the command without a fault until it works. Returns the first run that has, with the data after it.
+    /// `Err` has the last run if it does not work within `limit`.
+    /// `has_failed` is true if the run before has failed without a fault.
+    async fn recover(
+        &mut self,
+        prepares: bool,
+        limit: Duration,
+        has_failed: bool,
+    ) -> Res<Result<(Ran, Reading), Ran>> {
         let began = Instant::now();
-        for attempt in 1.. {
+        let is_server = !self.stage.workers.is_empty() && !self.baseline.has_queue;
+        let mut failures = usize::from(has_failed);
+        let mut streak = 0;
+        let mut first = None;
+
+        loop {
             let orders = self.new_orders(1);
-            if prepares {
+            if prepares || first.is_some() {
                 self.prepare(&orders).await?;
             }
             let (mut ran, before) = self.perform(&orders, None).await?;
@@ -51,27 +68,34 @@ impl Runner<'_> {
             let needs_work = self.baseline.works_later || !self.baseline.usual.copies.is_empty();
             if ran.successes() > 0 && !(ran.lacks_work && needs_work) {
                 self.strays.note(&[&ran.requests[..], &rest].concat());
-                return Ok(Ok(ran));
+                streak += 1;
+                let success = first.take().unwrap_or_else(|| (ran, self.gauge.now.clone()));
+                if is_server && streak < (failures * STREAK_PER_FAILURE).clamp(STREAK_MIN, STREAK_MAX) {
+                    first = Some(success);
+                    continue;
+                }
+                return Ok(Ok(success));
             }
+            failures += 1;
+            streak = 0;
 
             let is_refused_schema =
                 |it: &Request| it.change == Change::Schema && matches!(it.outcome, Outcome::Error(_));
-            let is_lasting = attempt >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
+            let is_lasting = failures >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
             if ran.successes() > 0
                 || is_lasting
-                || began.elapsed() >= limit && (attempt >= QUICK_RETRIES || ran.has_hung())
+                || began.elapsed() >= limit && (failures >= QUICK_RETRIES || ran.has_hung())
                 || self.stage.workers.iter().any(|it| it.has_quit())
             {
                 return Ok(Err(ran));
             }
-            sleep(if attempt < QUICK_RETRIES {
+            sleep(if failures < QUICK_RETRIES {
                 Duration::ZERO
             } else {
                 LOOK_AGAIN.max(began.elapsed() / 10)
             })
             .await;
         }
-        unreachable!("the attempts have a limit")
     }
 
     /// Starts the workers again, and resets the data. Returns true if the application then works.
@@ -83,7 +107,7 @@ impl Runner<'_> {
             }
         }
         let limit = if self.stage.workers.is_empty() { Duration::ZERO } else { self.options.wait_limit };
-        Ok(self.recover(true, limit.max(self.baseline.short_wait)).await?.is_ok())
+        Ok(self.recover(true, limit.max(self.baseline.short_wait), false).await?.is_ok())
     }
 
     /// True if the trace ties a lasting failure to the case. Otherwise the sweep may just have used up the stock.
@@ -119,10 +143,12 @@ impl Runner<'_> {
                 .saturating_sub(ran.waited())
                 .max(patience / 5)
                 .max(self.baseline.short_wait.min(patience));
-            let next = self.recover(!self.baseline.is_repeatable, limit).await?;
+            let next = self
+                .recover(!self.baseline.is_repeatable, limit, ran.hit().is_none() && ran.successes() == 0)
+                .await?;
             self.stage.proxy.order(Order::Writable).await?;
-            if let Some(next) = next.as_ref().ok().filter(|next| self.is_pair(&ran, next)) {
-                ran.with_next = Some(self.effect(&[&ran, next], &before, &self.gauge.now));
+            if let Some((next, after)) = next.as_ref().ok().filter(|(next, _)| self.is_pair(&ran, next)) {
+                ran.with_next = Some(self.effect(&[&ran, next], &before, after));
             }
 
             let Err(later) = next else {
@@ -156,7 +182,9 @@ impl Runner<'_> {
             }
 
             let is_alive = self.revive().await?;
-            if is_alive || self.is_cause(&ran, &later) {
+            if is_alive && ran.hit().is_none() {
+                self.baseline.doubts.push(format!("after some earlier case, {clause}"));
+            } else if is_alive || self.is_cause(&ran, &later) {
                 ran.other_harm = Some(Damage::Stuck.told(clause));
                 // Work that only waits for a broken worker is no harm of its own. The last count tells whether it was lost.
                 let is_counted_again = is_alive && self.counts_orders() && !self.options.prepares();

@@ -289,6 +289,9 @@ impl Runner<'_> {
     fn learn_effect(&mut self, samples: &[Sample], of_start: BTreeSet<Store>) {
         let runs: Vec<&Ran> = samples.iter().map(|sample| &sample.ran).collect();
         self.baseline.usual = Usual::of(&runs, |store| !store.name.is_empty() && self.ignores(&store.rows()));
+        // With `--orders`, the runs' own copies name no store.
+        let copies = runs.iter().filter_map(|ran| self.gauge.copies.get(&ran.orders[0].number));
+        self.baseline.usual.named.extend(copies.flat_map(Copies::keys).cloned());
 
         let is_of_orders = |store: &Store| runs.iter().all(|ran| ran.effect.stores().contains(store));
         self.gauge.background.stores.extend(of_start.into_iter().filter(|store| !is_of_orders(store)));

@@ -236,7 +236,10 @@ async fn try_all(
         if is_late && tried.fate == Fate::Sound && tried.runs[0].has_waited(&runner.baseline) {
             patient.insert(connection);
         }
-        if tried.fate == Fate::Harmful && runner.options.rubric.is_none() && told.insert(tried.why.clone()) {
+        if tried.fate == Fate::Harmful
+            && runner.options.rubric.is_none()
+            && told.insert(tried.why.replace(char::is_numeric, ""))
+        {
             runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
         }
         harmful += usize::from(tried.fate == Fate::Harmful);

@@ -88,7 +88,8 @@ impl Runner<'_> {
             return;
         }
 
-        let queues: Vec<Store> = ran.orders.iter().flat_map(|it| self.queues(&it.copies)).cloned().collect();
+        let copies = ran.orders.iter().filter_map(|order| self.gauge.copies.get(&order.number));
+        let queues: Vec<Store> = copies.flat_map(|it| self.queues(it)).cloned().collect();
         self.dead_ends.extend(queues);
         self.proved.extend(ran.harm.iter().map(|harm| harm.damage));
         ran.given_up_at = ran.lacks_work.then(|| self.stage.starts());
