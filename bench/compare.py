@@ -33,10 +33,10 @@ def sql(span: str) -> Rates:
         yield case["workload"], case["sides"][0]["tps"]
 
 
-def cache(span: str) -> Rates:
+def cache(_span: str) -> Rates:
     # A run must span several checkpoints, or its rate depends on whether it meets one. They are rarer in a larger cache.
-    workload = "--tests set --bytes 3,10000 --pipelines 1 --mib 32"
-    for case in plait(f"bench cache --peer none {workload} --for {span} --rounds 1")["cases"]:
+    workload = "--tests set --bytes 3,10000 --pipelines 1 --mib 128"
+    for case in plait(f"bench cache --peer none {workload} --for 20s --rounds 1")["cases"]:
         for database, rate in zip(["quorum", "async"], case["per_s"], strict=True):
             yield f"SET, {case['bytes']:,} bytes, {database}", rate
 
@@ -73,7 +73,7 @@ def arguments() -> argparse.Namespace:
     parser.add_argument("last", metavar="NEW", help="the same for the build in question")
     parser.add_argument("--parts", nargs="+", choices=PARTS, default=["sql", "cache", "files"])
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--for", dest="span", default="5s", help="length of one run (default: 5s)")
+    parser.add_argument("--for", dest="span", default="5s", help="length of one run of sysbench (default: 5s)")
     args = parser.parse_args()
 
     if args.rounds < 2:

@@ -295,6 +295,12 @@ def sweep() -> Iterator[Row]:
     yield "sweep", "one job of Sidekiq", {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
 
 
+def simulator() -> Iterator[Row]:
+    count = 40
+    took = seconds(f"plait chaos hunt --seeds 1..{count + 1}")
+    yield "simulator", "the default profile", {"seeds a minute": 60 * count / took}
+
+
 def console() -> Iterator[Row]:
     yield from listed("console", run(f"node {TOP}/tests/console/bench.js ready cost"), {
         "from navigation to the first frame in a new browser profile, ms": "ready .*: median # ms",
@@ -315,7 +321,7 @@ def playground() -> Iterator[Row]:
 
 PARTS: list[Callable[[], Iterator[Row]]] = [
     starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, site, grading, sweep,
-    console, playground,
+    simulator, console, playground,
 ]
 
 

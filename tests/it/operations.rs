@@ -169,5 +169,5 @@ fn a_damaged_journal_is_reported_and_one_of_5a30c59_is_continued() {
     assert_eq!(cluster.plait(&["rotate", "--json"]).ok().json()["finished"], true);
     assert!(n1.alive());
     assert_eq!(Raw::open(&cluster, 3).rows("SELECT @@max_connections"), ["555"]);
-    assert!(!cluster.plait(&["status"]).ok().out.contains("rotation"));
+    assert!(!cluster.plait(&["status"]).ok().out.contains("rolling restart"));
 }

@@ -58,7 +58,7 @@ fn a_rotation_stops_at_a_second_failure_continues_after_a_kill_and_loses_nothing
     let finished = cluster.plait(&["rotate", "--json"]).ok().json();
     assert_eq!((&finished["finished"], &finished["workers"]), (&json!(true), &json!(8)));
     assert_eq!(connections_max(&cluster), ["777"; 3]);
-    assert!(!cluster.plait(&["status"]).ok().out.contains("rotation"));
+    assert!(!cluster.plait(&["status"]).ok().out.contains("rolling restart"));
 
     wait::until("the load has done enough for a verdict", WAIT_MAX, || {
         let count = Raw::open(&cluster, 1).rows("SELECT COUNT(*) > 150 FROM chaos_transfers");

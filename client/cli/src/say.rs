@@ -38,7 +38,7 @@ pub struct Say {
     ascii: bool,
     pub json: bool,
     /// True if the JSON document is part of a larger one, which the caller prints.
-    is_part: bool,
+    pub(crate) is_part: bool,
 }
 
 thread_local! {

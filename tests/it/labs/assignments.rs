@@ -43,7 +43,8 @@ fn write_programs(learner: &Learner, lab: &str) -> Map<String, Value> {
     let all: Value = toml::from_str(include_str!("solutions.toml")).unwrap();
     let programs = all[lab].as_object().unwrap();
     for (name, program) in programs {
-        std::fs::write(learner.home.join(format!("{name}.py")), edited(&starter, program)).unwrap();
+        let base = program["base"].as_str().map_or(starter.clone(), |it| edited(&starter, &programs[it]));
+        std::fs::write(learner.home.join(format!("{name}.py")), edited(&base, program)).unwrap();
     }
     programs.clone()
 }
@@ -125,4 +126,29 @@ fn a_student_keeps_the_file_sees_the_case_and_exports_each_attempt() {
 
     let exported = learner.plait(&["lab", "export", "--json"]).ok().json();
     assert_eq!(exported["labs"][0]["attempts"].as_array().unwrap().len(), 2, "{exported}");
+}
+
+#[test]
+fn a_student_gets_hints_the_output_and_the_tables() {
+    let learner = Learner::new("debugging");
+    learner.plait(&["lab", "31"]).ok();
+    assert!(learner.plait(&["lab", "show"]).ok().out.contains("request_key"));
+    for left in [2, 1, 0, 0] {
+        assert_eq!(learner.plait(&["lab", "hint", "--json"]).ok().json()["left"], left);
+    }
+    learner.plait(&["lab", "solve"]).refused(2);
+
+    let crash = "seq 30; echo SyntaxError: x; echo '  at main'; echo Node.js v20; exit 1";
+    let graded = grade(&learner, "31", &["sh", "-c", crash], Some("exit code 1: SyntaxError: x"));
+    assert_eq!([&graded["output"][0], &graded["output"][18]], ["14", "  at main"]);
+
+    let half = "$PLAIT sql -e \"INSERT INTO orders (buyer) VALUES ('$PLAIT_ORDER')\"";
+    let ran = learner.plait(&["lab", "run", "31", "--", "sh", "-c", half]);
+    assert!(
+        ran.code == Some(1) && ran.out.contains("order-1") && ran.out.contains("has not fallen"),
+        "{ran}"
+    );
+
+    learner.plait(&["lab", "reset"]).ok();
+    learner.plait(&["lab", "hint"]).refused(6);
 }

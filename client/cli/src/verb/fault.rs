@@ -23,7 +23,7 @@ pub(crate) async fn make(ctx: &Ctx, fault: Fault) -> Res<()> {
     let (on, kind) = (fault.on(), if let Target::Node(_) = target { "node" } else { "unit" });
     ctx.say.result(fault.word(), json!({ kind: on, "done": done.text }), || {
         // `restart` is a stop and a start.
-        if ctx.say.is_part() && fault.word() == "stop" {
+        if ctx.say.is_part && fault.word() == "stop" {
             return format!("{} {}.", ctx.say.tick(), done.text);
         }
 

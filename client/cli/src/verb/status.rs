@@ -219,7 +219,7 @@ impl Page<'_> {
                 provider.promises(&self.0.states).into_iter().map(|promise| vec![name.clone(), promise]),
             );
         }
-        if rows.is_empty() { String::new() } else { format!("\npromises in force\n{}", say::table(&rows)) }
+        if rows.is_empty() { String::new() } else { format!("\nguarantees in force\n{}", say::table(&rows)) }
     }
 
     /// The sentence in the colour of its level, and the first step that mends the cluster.

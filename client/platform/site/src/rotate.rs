@@ -88,7 +88,7 @@ pub async fn rotate(ctx: &Context, options: &Options, pauses: bool) -> Res<Progr
         let only = Site::load(&ctx.place)?.map(|_| up::only_me(ctx)).transpose()?;
         Ok((only, Rotation::begin(ctx, options).await?))
     };
-    operation::run(ctx, Title::new("rotation"), begin, async |run, (_only, mut rotation)| {
+    operation::run(ctx, Title::new("rolling restart"), begin, async |run, (_only, mut rotation)| {
         loop {
             let slot = match rotation.waiting().await? {
                 Some(slot) => run.on_failure(&Mend::of(ctx, slot).await?).map(|()| slot)?,

@@ -136,7 +136,7 @@ impl Copies {
             }
             Some(Way::Bootstrap(at)) => {
                 let slot = Slot::ALL[at];
-                fail.next(format!("begin anew from what {slot} has: {}", bootstrap_command(ctx, slot)))
+                fail.next(format!("begin again from what {slot} has: {}", bootstrap_command(ctx, slot)))
             }
             Some(Way::Lost) => fail.next(format!(
                 "begin with nothing: {}, then {}",

@@ -241,7 +241,7 @@ impl Provider for Galera {
             let found = "Galera has no Primary component, and refuses statements.".to_owned();
             findings.push(finding(
                 found,
-                format!("begin anew from the newest copy: {}", ctx.command("bootstrap")),
+                format!("begin again from the newest copy: {}", ctx.command("bootstrap")),
             ));
         }
         findings

@@ -81,7 +81,7 @@ pub fn refuse_two_empty(place: &Place) -> Res<()> {
         fail.next("put their directories back, if they were moved or are on a disk that is not mounted");
     Err(match whole.first() {
         Some(slot) => fail.next(format!(
-            "begin anew from what {slot} has: plait bootstrap --node {slot} --i-accept-data-loss"
+            "begin again from what {slot} has: plait bootstrap --node {slot} --i-accept-data-loss"
         )),
         None => fail.next("begin with nothing: plait down --wipe, then plait up"),
     })
