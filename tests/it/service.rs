@@ -104,7 +104,7 @@ fn a_kill_during_the_first_files_leaves_none_of_their_data() {
         (read.code == Some(0)).then_some(()).ok_or(read.err)
     });
     start.process().expect("it runs").signal(libc::SIGKILL);
-    start.end(WAIT_MAX);
+    assert_ne!(start.end(WAIT_MAX).code, Some(0));
     assert!(!cluster.dir().exists());
 
     cluster

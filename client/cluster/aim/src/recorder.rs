@@ -27,6 +27,9 @@ pub struct Settings {
     /// True if the replica lags for longer than a fixed pause or a few retries last.
     #[serde(default)]
     pub lags_long: bool,
+    /// True if both orders of a race use one node. The second then has the higher ids, and commits them first.
+    #[serde(default)]
+    pub races_on_one_node: bool,
 }
 
 /// What is to happen in one run.
@@ -35,9 +38,9 @@ pub struct Plan {
     pub case: Option<Case>,
     /// True if the case's request is a poll.
     pub is_at_poll: bool,
-    /// True if the next request with the same key fails too.
+    /// A second failure, for the next request with its key after the first one.
     #[serde(default)]
-    pub is_twice: bool,
+    pub sequel: Option<Case>,
     /// The numbers of the run's orders.
     pub orders: Vec<u64>,
     /// Delays each answer of the cache a little, to see whether the client waits for it.
@@ -185,9 +188,8 @@ impl Recorder {
         if !request.is_delayed {
             request.failure = self.plan.case.take_if(is_due).map(|case| case.failure);
         }
-        if let Some(failure) = request.failure.filter(|_| self.plan.is_twice) {
-            self.plan.is_twice = false;
-            self.plan.case = Some(Case { failure, key: request.key, nth });
+        if request.failure.is_some() && self.plan.sequel.is_some() {
+            self.plan.case = self.plan.sequel.take();
         }
     }
 

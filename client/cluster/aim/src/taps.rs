@@ -78,9 +78,9 @@ impl Taps {
         self.sweep.borrow().is_some()
     }
 
-    /// True while the second run of a race passes. It should get another node.
+    /// True while the second run of a race passes, if it should get another node.
     pub fn is_racing(&self) -> bool {
-        self.in_sweep(|sweep| sweep.is_racing).unwrap_or_default()
+        self.in_sweep(|sweep| sweep.is_racing && !sweep.settings.races_on_one_node).unwrap_or_default()
     }
 
     pub fn tells_clients_apart(&self) -> bool {

@@ -37,7 +37,7 @@ pub struct Task {
     pub orders: String,
     /// The faults of the sweep that are injected. A solution must give the first one a chance.
     pub faults: Vec<String>,
-    /// True if a request may also fail twice in a row.
+    /// True if the retry after a fault may meet a second one.
     #[serde(default)]
     pub twice: bool,
     #[serde(default)]

@@ -276,7 +276,7 @@ impl Runner<'_> {
             client: rest[0].client,
             is_at_poll: rest[0].is_poll,
             may_block,
-            is_twice: false,
+            sequel: None,
         };
 
         let Episode { ran, mut is_alive } = match self.reach(fault).await? {
@@ -289,13 +289,14 @@ impl Runner<'_> {
         };
         tried.runs.push(ran);
 
-        let may_recur =
-            self.options.rubric.as_ref().is_some_and(|it| it.twice) && fault.case.failure.can_recur();
-        if may_recur && is_alive && self.fate(&tried.runs).0 == Fate::Sound {
-            fault.is_twice = true;
-            if let Ok(twice) = self.reach(fault).await? {
-                is_alive = twice.is_alive;
-                tried.runs = vec![twice.ran];
+        for sequel in self.options.rubric.as_ref().map(|it| it.sequels(&tried.runs[0])).unwrap_or_default() {
+            if !is_alive || self.fate(&tried.runs).0 != Fate::Sound {
+                break;
+            }
+            fault.sequel = Some(sequel);
+            if let Ok(episode) = self.reach(fault).await? {
+                is_alive = episode.is_alive;
+                tried.runs = vec![episode.ran];
             }
         }
 

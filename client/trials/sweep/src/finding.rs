@@ -163,7 +163,8 @@ fn sequence(ran: &Ran) -> Vec<Message> {
         .iter()
         .filter(|it| it.kind != Kind::Setup && !it.is_delayed || it.failure.is_some())
         .collect();
-    let first = requests.iter().position(|request| request.failure.is_some()).unwrap_or_default();
+    let held = requests.iter().position(|request| request.failure.is_some_and(Failure::is_race));
+    let first = held.or(requests.iter().position(|request| request.failure.is_some())).unwrap_or_default();
     // The request that a race holds reaches the server after those of the second run.
     let second = requests.iter().filter(|request| request.is_of_second_run).count();
     requests[first..=first + second].rotate_left(1);
@@ -278,11 +279,17 @@ pub(crate) fn findings(
             .filter(|store| was_awaited && !baseline.usual.copies.contains_key(store));
         let kept =
             elsewhere.next().map(|store| format!(" The order's name is still in {}.", code(&store.name)));
-        let is_twice = ran.requests.iter().filter(|it| it.failure.is_some()).count() > 1;
+        let sequel = match ran.requests.iter().filter_map(|it| Some((it.failure?, it))).nth(1) {
+            Some((failure, it)) if (failure, it.key) == (tried.case.failure, request.key) => {
+                " twice in a row".to_owned()
+            }
+            Some((failure, it)) => format!(", and then {}", clause(failure, it)),
+            None => String::new(),
+        };
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
-            failure: clause(tried.case.failure, request) + if is_twice { " twice in a row" } else { "" },
+            failure: clause(tried.case.failure, request) + &sequel,
             request: request.shape.clone(),
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,

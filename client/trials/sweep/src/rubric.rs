@@ -9,7 +9,7 @@ use crate::data::sql::{Sql, quoted};
 use crate::judge::{Damage, Harm};
 use crate::runs::Ran;
 use crate::shell::Transcript;
-use plait_control::aim::Failure;
+use plait_control::aim::{Case, Failure, Kind, Request, Service};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ const SHOWN_ROWS_MAX: usize = 20;
 pub struct Rubric {
     /// The sweep is valid only if the first of these was injected at least once.
     pub faults: Vec<Failure>,
-    /// True if each case that passes is tried again with its fault twice in a row.
+    /// True if each case that passes is tried again with a second fault for its retry.
     pub twice: bool,
     pub rules: Vec<Rule>,
     /// It gets the program's output in the latest run.
@@ -63,9 +63,41 @@ impl Rubric {
         Ok(None)
     }
 
+    /// The faults for the retry that this run has shown: the same again, and after a failed commit also others.
+    pub(crate) fn sequels(&self, ran: &Ran) -> Vec<Case> {
+        let Some((failed, retry)) = ran.hit().and_then(|hit| ran.requests[hit..].split_first()) else {
+            return Vec::new();
+        };
+        let Some(same) = failed.failure.filter(|it| self.twice && it.can_recur()) else { return Vec::new() };
+
+        let first = |kind: Kind| {
+            retry.iter().find(|it| failed.may_commit && it.service == Service::Sql && it.kind >= kind)
+        };
+        let targets = [
+            (same, retry.iter().find(|it| it.key == failed.key)),
+            (Failure::RequestLost, first(Kind::Read)),
+            (Failure::Conflict, first(Kind::Write)),
+            (Failure::Race, first(Kind::Write)),
+        ];
+        let wanted = targets.into_iter().filter(|(failure, _)| self.faults.contains(failure));
+        wanted.filter_map(|(failure, request)| Some(Case { failure, key: request?.key, nth: 1 })).collect()
+    }
+
     /// The doubt if the program has avoided what the assignment is about.
-    pub(crate) fn doubt(&self, cases: &[Tried]) -> Option<String> {
+    pub(crate) fn doubt(&self, usual: &[Request], cases: &[Tried]) -> Option<String> {
         let main = *self.faults.first()?;
+        let reads = |is_for_reader: bool| {
+            usual.iter().filter(move |it| {
+                it.kind == Kind::Read
+                    && it.is_for_reader == is_for_reader
+                    && it.shape.to_uppercase().contains(" FROM ")
+            })
+        };
+        if main == Failure::StaleRead && reads(false).any(|read| reads(true).any(|it| it.shape == read.shape))
+        {
+            return Some("without any lag, the program asks the primary what it asks the replica".to_owned());
+        }
+
         let is_shown = cases.iter().any(|it| it.case.failure == main || it.fate == Fate::Harmful);
         let name = serde_json::json!(main);
         (!is_shown).then(|| {

@@ -195,6 +195,7 @@ impl<'a> Runner<'a> {
             late_by: options.late_by,
             login: [user, password],
             keeps_values: !options.no_values,
+            races_on_one_node: options.rubric.is_some() && !options.workers.is_empty(),
             lags_long: options.rubric.is_some(),
         };
 
@@ -431,7 +432,7 @@ impl<'a> Runner<'a> {
 
     /// Runs a case, and also returns the data as it was before. `Err` has a check that fails before the command has run.
     pub async fn run(&mut self, fault: Fault) -> Res<Result<(Ran, Reading), Harm>> {
-        let orders = self.new_orders(1 + u64::from(fault.case.failure.is_race()));
+        let orders = self.new_orders(1 + u64::from(fault.last().is_race()));
         self.prepare(&orders).await?;
         if let Some(broken) = self.broken(orders[0]).await? {
             self.stage.shell.end_leftovers();
@@ -458,7 +459,7 @@ impl<'a> Runner<'a> {
         }
 
         if let Some(rubric) = &self.options.rubric {
-            ran.harm = ran.harm.take().or(crate::rubric::misconduct(&ran));
+            ran.harm = ran.harm.take().filter(|_| !ran.has_hung()).or(crate::rubric::misconduct(&ran));
             ran.output = rubric.transcript.lines();
         }
 

@@ -48,8 +48,15 @@ pub(crate) struct Fault {
     pub is_at_poll: bool,
     /// True if the first run of a race has taken a lock before it is held.
     pub may_block: bool,
-    /// True if the retry fails too.
-    pub is_twice: bool,
+    /// The failure that the retry meets.
+    pub sequel: Option<Case>,
+}
+
+impl Fault {
+    /// Only the last of its failures may need the sweep's help.
+    pub fn last(self) -> Failure {
+        self.sequel.unwrap_or(self.case).failure
+    }
 }
 
 pub(crate) struct Stage<'a> {
@@ -225,7 +232,7 @@ impl Stage<'_> {
 
     /// Acts when the doors hold the case's request. `copy` is the cache from before the run.
     async fn intervene(&self, scene: &Scene<'_>, fault: Fault, copy: Option<Copy>) -> Res<()> {
-        let failure = fault.case.failure;
+        let failure = fault.last();
         let is_held = async || self.watch(|look| look.is_held, || scene.is_over.get()).await;
         if !(failure.is_race()
             || matches!(failure, Failure::Crash | Failure::WriteLost | Failure::CommitLate))
@@ -338,7 +345,7 @@ impl Stage<'_> {
 
     /// Runs the command for each order: in a race, or one after the other. The run stays open at the doors.
     pub async fn perform(&self, orders: &[u64], fault: Option<Fault>, baseline: &Baseline) -> Res<Ran> {
-        let failure = fault.map(|fault| fault.case.failure);
+        let failure = fault.map(Fault::last);
         let mut shell = self.shell.in_role(COMMAND);
         shell.limit += failure.map(|it| self.allowance(it, baseline)).unwrap_or_default();
         shell.transcript.clear();
@@ -351,7 +358,7 @@ impl Stage<'_> {
         let plan = Plan {
             case: fault.map(|fault| fault.case),
             is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
-            is_twice: fault.is_some_and(|fault| fault.is_twice),
+            sequel: fault.and_then(|fault| fault.sequel),
             orders: orders.to_vec(),
             finds_pipelines: !baseline.is_known(),
         };

@@ -118,7 +118,7 @@ pub(crate) async fn finish(
     };
     let outside = unseen.outside.join("; ");
     doubts.extend(unseen.doubts);
-    doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(cases)));
+    doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(&baseline.requests, cases)));
     doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {

@@ -32,8 +32,8 @@ const TIME_LIMIT: Duration = Duration::from_secs(1200);
 const TIMING_SCALE_MIN: u32 = 3;
 
 const COMMON_RULES: &str = "A run may take 10 seconds; time that the grader holds it does not count. Runs may share nothing but \
-    the database and the cache, as if they were on different machines. Without a fault, each must send the same writes, \
-    one statement at a time, to the addresses in its environment.";
+    the database and the cache, as if they were on different machines. Without a fault, each must send the same kinds of write, \
+    one SQL statement at a time, to the addresses in its environment.";
 
 #[derive(Debug, clap::Args)]
 pub struct Program {
@@ -178,6 +178,8 @@ fn options(assignment: &Assignment, args: &GradeArgs, transcript: Transcript) ->
         before: task.before.as_ref().map(|sql| format!("{plait} sql n1 --execute={}", quoted(sql))),
         stale_reads: faults.contains(&Failure::StaleRead),
         lost_writes: faults.contains(&Failure::WriteLost) || faults.contains(&Failure::FailoverRace),
+        // Galera's own retry of a single statement may meet the second conflict.
+        autocommit_conflicts: task.twice,
         late_commits: faults.contains(&Failure::CommitLate),
         late_by: LATE_BY,
         wait_limit: WAIT_LIMIT * scale,
@@ -238,7 +240,11 @@ fn diagram(ctx: &Ctx, finding: &Finding) -> String {
         }
         rows.extend(message.event.map(|event| ctx.say.bad(&format!("  {:>27}    {event}", "FAULT"))));
 
-        let client = if message.run == 2 { "second order" } else { &message.client };
+        let client = if message.run == 2 && !message.client.starts_with("worker") {
+            "second order"
+        } else {
+            &message.client
+        };
         let lane = format!("{client}, connection {}", message.lane);
         let answer = format!("<- {}", message.answer);
         rows.push(format!("  {lane:27} -> {}", message.request));

@@ -63,7 +63,7 @@ pub fn of(pair: &[Value; 2]) -> Vec<Vec<String>> {
         row(service, &|it| text(&it["ran_on"][service]));
     }
     row("verdict", &|it| text(&it["verdict"]));
-    row("judged by", &|it| text(&it["model"]));
+    row("checked for", &|it| text(&it["model"]));
     row("anomalies", &|it| {
         it["model"].is_string().then(|| {
             if it["verdict"] == "invalid" { text(&it["why"]) } else { None }.unwrap_or("none".into())
