@@ -158,7 +158,7 @@ impl Book {
             [first, ..] => violation(format!("{} orders {several}; the first is {first}", orders.len())),
         };
         for (orders, was, has) in
-            [(&lost, "confirmed", "lacks"), (&refused, "refused", "has"), (&unsent, "never sent", "has")]
+            [(&lost, "acknowledged", "lacks"), (&refused, "refused", "has"), (&unsent, "never sent", "has")]
         {
             tell(
                 orders,

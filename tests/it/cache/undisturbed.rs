@@ -179,7 +179,7 @@ fn the_doors_hold_connections_through_a_freeze_and_an_election() {
         let last = |door: &str| {
             events.lines().rfind(|line| line.contains(door)).unwrap_or_default().contains("nowhere")
         };
-        if last("SQL front door") && last("cache front door") { Ok(()) } else { Err(status) }
+        if last("SQL proxy") && last("cache proxy") { Ok(()) } else { Err(status) }
     });
     let doors = [(sql_front(&cluster), "no node of this cluster is ready"), (front(&cluster), "-MASTERDOWN")];
     for (mut stream, refusal) in

@@ -50,7 +50,7 @@ pub const LAB: Story = Story {
     name: "lab",
     label: "lab ",
     commands: "lab start 1, lab show, lab predict a, lab hint, lab solve, lab check, lab export, lab reset, \
-        lab start 11, lab predict a, lab answer 42, lab reset, lab grade 31 -- true",
+        lab start 11, lab predict a, lab answer 42, lab reset, lab grade 31 -- true, lab run 31 -- true",
 };
 
 pub const BACKUP: Story = Story {

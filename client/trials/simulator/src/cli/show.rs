@@ -73,7 +73,7 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
     );
     for load in &plan.loads {
         println!(
-            "  {}: the workload {} over {}",
+            "  {}: {} over {}",
             counted(load.clients.into(), "client"),
             load.kind,
             counted(load.keys.into(), "key")
