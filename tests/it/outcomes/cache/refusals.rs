@@ -180,6 +180,11 @@ fn fill(admin: &mut Client, bytes: usize) {
     panic!("the cache has no limit");
 }
 
+pub fn has_room(admin: &mut Client) -> bool {
+    admin.ok(SELECT_BALLAST);
+    matches!(admin.pipeline(&[words("APPEND probe x")])[..], [Answer::Integer(_)])
+}
+
 fn remove_some_ballast(admin: &mut Client) {
     admin.ok(SELECT_BALLAST);
     // A disk's share is measured now and then, so the ballast may have overshot it.

@@ -8,13 +8,16 @@ use crate::service::Services;
 use crate::slot::Slot;
 use plait_proto::files::v1::{self as wire, files_client::FilesClient};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tonic::transport::Channel;
 
 /// Bytes of content in one message.
 pub const PIECE_BYTES: usize = 1 << 20;
 /// Timeout for asking a node whether it serves.
 pub const ASK_MAX: Duration = Duration::from_millis(700);
+/// Two nodes that run get this long to elect a leader, at a timing scale of 1.
+const ELECTION_MAX: Duration = Duration::from_secs(2);
+const ASK_EVERY: Duration = Duration::from_millis(50);
 
 /// After a scrub, the nodes get this long to fetch each damaged content, or to find that nobody has it.
 const REPAIR_MAX: Duration = Duration::from_secs(5);
@@ -24,7 +27,17 @@ pub type Client = FilesClient<Channel>;
 /// Connects to the named node, or to the first one that serves.
 pub async fn connect(ctx: &Context, node: Option<Slot>) -> Res<Client> {
     Services::at(&ctx.place)?.files.check_socket(ctx)?;
-    let accounts = account::all(&ctx.place, ASK_MAX).await;
+
+    let ends = Instant::now() + ELECTION_MAX * crate::cluster::timing_scale(&ctx.place, Slot::ALL[0]);
+    let may_elect = |all: &[Account]| {
+        !all.iter().any(Account::serves) && all.iter().filter(|it| it.answered()).count() > 1
+    };
+    let mut accounts = account::all(&ctx.place, ASK_MAX).await;
+    while node.is_none() && may_elect(&accounts) && Instant::now() < ends {
+        tokio::time::sleep(ASK_EVERY).await;
+        accounts = account::all(&ctx.place, ASK_MAX).await;
+    }
+
     let slot = match node {
         Some(slot) => slot,
         None => {
