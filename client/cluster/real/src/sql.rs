@@ -63,6 +63,9 @@ pub async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_asy
             break;
         }
     }
+
+    // A result also looks empty if the next statement has failed. Its error must not be left for the next query.
+    result.drop_result().await?;
     Ok(answer)
 }
 
