@@ -114,7 +114,7 @@ test("four clicks make a conflict, and the log shows the refused write with its 
 test("the path of a write has its real times", async () => {
   await cluster.json("slow", "n2|n1,n3", "--delay", "50ms");
   await press("Follow a new write on");
-  const answered = await page.locator("#path li", { hasText: "n2 says yes" }).locator("b").textContent();
+  const answered = await page.locator("#path li", { hasText: "n2 acknowledges the write" }).locator("b").textContent();
   assert.ok(parseFloat(answered) * (answered.endsWith(" ms") ? 1 : 1000) >= 100, `two delays of 50 ms lie on its way: ${answered}`);
   assert.ok(await page.locator("#path li", { hasText: "has synced it" }).count() >= 2);
   await mended();

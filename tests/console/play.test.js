@@ -81,7 +81,7 @@ for (const host of HOSTS) {
     await page.keyboard.press("Enter");
     assert.ok(await page.isHidden("#tour"));
     await press("Follow a new write on");
-    await shows("#path", "n2 says yes to the client");
+    await shows("#path", "n2 acknowledges the write");
     await assertReadable(page, `play-${colorScheme}`);
   });
 }

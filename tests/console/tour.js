@@ -84,7 +84,7 @@ const CLAIMS = {
     for (const name of NODES) assert.equal(last(nodes[name]), last(before.id.nodes[name]));
   },
   certification(state) {
-    assert.match(state.conflict, new RegExp(`before entry ${last(state.nodes.n1) - 1} changed it`));
+    assert.match(state.conflict, new RegExp(`before entry ${last(state.nodes.n1) - 1} \\(seqno \\d+\\) changed it`));
     assertEqualLogs(state);
     assert.deepEqual(state.nodes.n1.contents.slice(-2), ["stock 1 → 0, Ada", "stock 1 → 0, Ben"]);
     for (const name of NODES) assert.deepEqual(state.newest[name], ["stock 1 → 0, Ben", "✕ refused"]);
