@@ -9,8 +9,10 @@ use std::process::Command;
 const PASSWORD: &str = "it's \"a\" $1 @/:#";
 
 /// Makes the namespaces of the host `$1`. It drops its copies of other tests' mounts, which would keep those alive.
+/// Like a container, it can't use FUSE.
 const BOOT: &str = r#"
     umount --all --lazy --no-canonicalize --types fuse,fuse.plait
+    [ ! -e /dev/fuse ] || mount -o bind,nodev /dev/fuse /dev/fuse
     mount --bind hosts /etc/hosts && ip link set lo up && echo $$ > $1.pid && exec tail -f /dev/null"#;
 const CABLE: &str = "
     ip link add name eth0 type veth peer name eth0 netns $(cat app.pid)
@@ -185,6 +187,7 @@ fn an_application_in_another_namespace_does_all_of_the_guide() {
 
     let swept = compose.on_app("./test.sh --late-by 50ms").ok();
     assert!(swept.out.contains("Valid") && !swept.out.contains("got no request"), "{}", swept.out);
+    compose.on_app("test -f .local/state/plait/default/files/n1").ok();
 
     compose.signal_service("KILL");
     assert_ne!(service.end(WAIT_MAX).code, Some(0));

@@ -161,7 +161,8 @@ impl<'a> Gauge<'a> {
             ctx,
             accepted,
             mark: mark.to_owned(),
-            mount: reads_files.then(|| ctx.place.mounts().join("n1")),
+            // Without FUSE, as in most containers, a regular file stands at the mount point.
+            mount: reads_files.then(|| ctx.place.mounts().join("n1")).filter(|it| !it.is_file()),
             reads_cache: true,
             oversized: BTreeMap::new(),
             watched: BTreeSet::new(),
