@@ -387,10 +387,10 @@ impl Open {
     }
 }
 
-/// Waits for a client's first byte, and leaves it unread.
+/// Waits for a client's first byte, and leaves it unread. A silent client goes on without TLS, so that the node's limits apply to it.
 async fn begins_handshake(client: &TcpStream) -> bool {
     let mut first = [0];
-    client.peek(&mut first).await.is_ok() && first == [TLS_HANDSHAKE]
+    timeout(WAIT_MAX, client.peek(&mut first)).await.is_ok() && first == [TLS_HANDSHAKE]
 }
 
 /// Copies bytes until the sender has closed its side, or until `intercept` takes some that have come.
