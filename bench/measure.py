@@ -190,16 +190,14 @@ def files() -> Iterator[Row]:
         try:
             mount = run(f"{TOP}/bench/peers/gluster.sh up {volume}").splitlines()[-1]
             one = plait(f"bench files --peer {mount} --files 3000 --mib 32 --rounds 1")["steps"]
-            eight = plait(f"bench files --peer {mount} --files 800 --mib 1 --clients 8 --rounds 1")["steps"]
+            eight = plait(f"bench files --peer {mount} --files 800 --mib 32 --clients 8 --rounds 1")["steps"]
         finally:
             run(f"{TOP}/bench/peers/gluster.sh down {volume}")
 
-    for step, shared in zip(one, eight, strict=True):
-        own, peer = step["plait_per_s"], step["peer_per_s"]
-        figures = {"Plait": own, "GlusterFS": peer, "ratio": own / peer}
-        if not step["step"].endswith("MiB"):
-            figures["ratio, 8 clients"] = shared["plait_per_s"] / shared["peer_per_s"]
-        yield "files", step["step"], figures
+    for table, steps in [("files", one), ("files-shared", eight)]:
+        for step in steps:
+            own, peer = step["plait_per_s"], step["peer_per_s"]
+            yield table, step["step"], {"Plait": own, "GlusterFS": peer, "ratio": own / peer}
 
 
 def script(name: str, words: str = "") -> str:
@@ -255,18 +253,6 @@ def projects() -> Iterator[Row]:
     })
 
 
-def site() -> Iterator[Row]:
-    with tempfile.TemporaryDirectory() as application:
-        Path(application).chmod(0o755)
-        Path(application, "index.php").write_text("<?php usleep(200000);\n")
-        with cluster(f"site up --workers 4 --app {application}"):
-            url = plait("site status")["url"]
-            for web_nodes in [0, 3, 9]:
-                run(f"plait site scale --web {web_nodes}")
-                rate = number("Requests per second: +#", run(f"ab -t 5 -c 96 {url}"))
-                yield "site", str(web_nodes), {"requests a second": rate}
-
-
 def grading() -> Iterator[Row]:
     """Grades the solution of each assignment. A wrong program takes less time, because the grader stops at its first failure."""
     programs = tomllib.loads((TOP / "tests/it/labs/solutions.toml").read_text())
@@ -296,16 +282,9 @@ def sweep() -> Iterator[Row]:
 
 
 def simulator() -> Iterator[Row]:
-    count = 40
+    count = 100
     took = seconds(f"plait chaos hunt --seeds 1..{count + 1}")
     yield "simulator", "the default profile", {"seeds a minute": 60 * count / took}
-
-
-def console() -> Iterator[Row]:
-    yield from listed("console", run(f"node {TOP}/tests/console/bench.js ready cost"), {
-        "from navigation to the first frame in a new browser profile, ms": "ready .*: median # ms",
-        "share of one CPU that the console takes with four viewers, %": "takes # %",
-    })
 
 
 def playground() -> Iterator[Row]:
@@ -320,8 +299,8 @@ def playground() -> Iterator[Row]:
 
 
 PARTS: list[Callable[[], Iterator[Row]]] = [
-    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, site, grading, sweep,
-    simulator, console, playground,
+    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, grading, sweep,
+    simulator, playground,
 ]
 
 
@@ -335,7 +314,7 @@ def main() -> None:
 
     directory = Path(sys.argv[1]).resolve()
     directory.mkdir(parents=True, exist_ok=True)
-    os.environ.update(PEER_FLUSH="1", PLAIT_ROUNDS="5", PLAIT_PORT_BASE="24000", PLAIT=run("which plait").strip())
+    os.environ.update(PEER_FLUSH="1", PLAIT_PORT_BASE="24000", PLAIT=run("which plait").strip())
 
     for name in sys.argv[2:] or parts:
         began = time.monotonic()

@@ -3,8 +3,8 @@
 
     bench/publish.py DIR
 
-In the page, a table follows a line `<!-- table NAME: HEAD OF THE FIRST COLUMN -->`. The sentences, and the tables that
-were not measured, are left as they are. Run it where you have measured: each caption names this CPU and the `plait` on PATH.
+In the page, a table follows a line `<!-- table NAME: HEAD OF THE FIRST COLUMN -->`. All tables are replaced at once, so
+that the page never mixes builds. Run it where you have measured: the page names this CPU and the `plait` on PATH.
 """
 
 import json
@@ -23,8 +23,9 @@ DOCS = Path(__file__).resolve().parent.parent / "docs"
 # The samples of each column of each row.
 Table = dict[str, dict[str, list[float]]]
 
-# A table in the page: its name, the head of its first column, its lines, and a caption.
-TABLE = re.compile(r"<!-- table (\S+): (.*) -->\n(?:\n((?:\|.*\n)+)\n\*Plait .*\n)?")
+# A table in the page: its name, the head of its first column, and its lines.
+TABLE = re.compile(r"<!-- table (\S+): (.*) -->\n(?:\n(?:\|.*\n)+)?")
+BUILD_LINE = re.compile(r"^All figures are from one release build.*", re.MULTILINE)
 
 # The chart's groups: a title, a table, and its column.
 CHARTED = [
@@ -32,6 +33,7 @@ CHARTED = [
     ("Queries, beside Galera", "queries", "ratio"),
     ("The cache with two disks (quorum), beside Redis without a disk", "cache", "ratio, `quorum`"),
     ("The files, beside GlusterFS", "files", "ratio"),
+    ("The files with eight clients", "files-shared", "ratio"),
 ]
 # The chart's sizes in pixels: its width, a row, the place of the ratio 1, and a doubling of the ratio.
 WIDTH = 760
@@ -76,22 +78,12 @@ def markdown(head: str, table: Table) -> str:
     return "".join(f"| {' | '.join(line)} |\n" for line in lines)
 
 
-def parsed(text: str) -> Table:
-    """The inverse of `markdown`. A cell's samples are its median and the ends of its range."""
-    head, _, *rows = [line[2:-2].split(" | ") for line in text.splitlines()]
-
-    table: Table = {}
-    for label, *cells in rows:
-        figures = [[float(figure) for figure in re.findall(r"[\d.]+", cell.replace(",", ""))] for cell in cells]
-        table[label] = dict(zip(head[1:], figures, strict=True))
-    return table
-
-
-def caption(table: Table) -> str:
+def build_line(tables: dict[str, Table]) -> str:
     version = run("plait --version").split()[-1]
     cpu = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
-    runs = min(len(samples) for row in table.values() for samples in row.values())
-    return f"*Plait {version} on {cpu[1] if cpu else 'an unknown CPU'}, {runs} runs.*"
+    machine = cpu[1].replace("(R)", "") if cpu else "an unknown CPU"
+    runs = min(len(samples) for table in tables.values() for row in table.values() for samples in row.values())
+    return f"All figures are from one release build of Plait {version} on one machine ({machine}), with at least {runs} runs."
 
 
 def x_of(ratio: float) -> int:
@@ -140,18 +132,20 @@ def main() -> None:
         sys.exit(f"usage: {sys.argv[0]} DIR, where bench/measure.py has written its figures")
     tables = read(Path(sys.argv[1]) / "figures.jsonl")
 
-    def rewritten(found: re.Match[str]) -> str:
-        name, head, _ = found.groups()
-        if name not in tables:
-            return found[0]
-        return f"<!-- table {name}: {head} -->\n\n{markdown(head, tables[name])}\n{caption(tables[name])}\n"
-
     page = DOCS / "BENCHMARKS.md"
-    text = TABLE.sub(rewritten, page.read_text())
-    page.write_text(text)
+    text = page.read_text()
 
-    published = {name: parsed(lines) for name, _, lines in TABLE.findall(text) if lines}
-    (DOCS / "images/ratios.svg").write_text(chart(published))
+    unmatched = {name for name, _ in TABLE.findall(text)} ^ set(tables)
+    if unmatched:
+        sys.exit(f"the page and the figures differ in the tables {', '.join(sorted(unmatched))}; measure all parts")
+
+    def rewritten(found: re.Match[str]) -> str:
+        name, head = found.groups()
+        return f"<!-- table {name}: {head} -->\n\n{markdown(head, tables[name])}"
+
+    text = TABLE.sub(rewritten, text)
+    page.write_text(BUILD_LINE.sub(build_line(tables), text))
+    (DOCS / "images/ratios.svg").write_text(chart(tables))
 
 
 if __name__ == "__main__":

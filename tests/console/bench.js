@@ -1,4 +1,4 @@
-// Measures the console on a cluster of its own: `just bench-console`. docs/BENCHMARKS.md has the method.
+// Measures the console on a cluster of its own: `just bench-console`.
 import { readFileSync } from "node:fs";
 import { get } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
