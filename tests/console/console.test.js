@@ -127,7 +127,8 @@ test("the load ends in a verdict on all three services", async () => {
   await shows("#figures", "commit: median");
   await press("End the load");
   await shows("#verdict", "✓ Valid");
-  assert.equal(await page.locator("#load tr").count(), 4);
+  assert.deepEqual(await page.locator("#load th").allTextContents(), ["", "database", "cache", "files"]);
+  await assertReadable(page, "verdict");
 });
 
 test("a table, a row, a key and a file with the name of a script stay text, also in a recording", async () => {

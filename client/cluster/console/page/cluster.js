@@ -15,7 +15,7 @@ const DEEDS = [
 /** @param {string} name @returns {(node: NodeState) => void} */
 function makeNode(name) {
   const [role, term] = [el("span", { class: "role" }), el("small")];
-  const [front, shifted] = [el("span", { class: "tag" }, "proxy"), el("span", { class: "tag weak" })];
+  const [front, shifted] = [el("span", { class: "tag" }, "SQL proxy"), el("span", { class: "tag weak" })];
   const disk = el("span", { class: "tag weak" });
   const lines = SERVICES.map(() => el("dd"));
   const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>

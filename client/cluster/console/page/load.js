@@ -3,6 +3,19 @@ import { byId, count, el, fill, table, took } from "./dom.js";
 
 const VERDICTS = { valid: "✓ Valid", invalid: "✕ Invalid", unknown: "? Unknown" };
 
+/** @typedef {NonNullable<NonNullable<Job["result"]>["services"]>} Services */
+
+/** A column for each service, because the card is narrow. @param {Services} services @returns {HTMLElement} */
+function outcomes(services) {
+  return table(["", ...services.map((one) => one.service.replace("file store", "files"))], [
+    ["acknowledged", ...services.map((one) => count(one.yes))],
+    ["refused", ...services.map((one) => count(one.no))],
+    ["unknown", ...services.map((one) => count(one.unknown))],
+    ["not sent", ...services.map((one) => count(one.not_asked ?? 0))],
+    ["longest pause", ...services.map((one) => took(one.longest_pause_s * 1000))],
+  ]);
+}
+
 /** @param {Job | null} job @returns {void} */
 export function showLoad(job) {
   const box = byId("load");
@@ -17,9 +30,7 @@ export function showLoad(job) {
     const worst = result.services.reduce((a, b) => (b.longest_pause_s > a.longest_pause_s ? b : a));
     fill(box, el("h2", { id: "verdict", class: verdict === "valid" ? "good" : "bad", role: "status" }, VERDICTS[verdict]), el("p", {}, `${(result.sentence ?? "").replace(/^./, (first) => first.toUpperCase())}.`),
       el("p", { class: "soft" }, `It ran on ${result.covers}.`),
-      table(["", "acknowledged", "refused", "unknown", "not sent", "longest pause"], result.services.map((one) =>
-        [one.service, count(one.yes), count(one.no), count(one.unknown), count(one.not_asked ?? 0),
-          took(one.longest_pause_s * 1000)])),
+      outcomes(result.services),
       worst.longest_pause_because !== null && el("p", { class: "soft" }, `The longest pause came when ${worst.longest_pause_because}.`));
   } else {
     fill(box, el("h2", { class: "bad" }, "The load has no verdict"), el("p", {}, result ? `${result.what}: ${result.why}` : "Its process ended early."));
