@@ -90,7 +90,7 @@ fn sit(learner: &Learner, id: &str) {
         let report = std::fs::read_to_string(learner.home.join("lab/lab-state/work").join("small.html"))
             .expect("a report");
         let title = report.split("<h1>").nth(1).and_then(|rest| rest.split('<').next()).expect("a title");
-        let blames = |node| title.contains(&format!(", because {node} stands still"));
+        let blames = |node| title.contains(&format!(", because {node} is paused"));
         assert!(["n1", "n2", "n3"].into_iter().any(blames), "{title}");
         assert!(
             report.contains("without this fault breaks none")

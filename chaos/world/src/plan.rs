@@ -586,7 +586,7 @@ impl FaultKind {
             }
             KillAll {} => "all three nodes are killed".to_owned(),
             PowerOff { point } => format!("the site will lose power {}", point.say()),
-            Pause { node } => format!("n{node} stands still"),
+            Pause { node } => format!("n{node} is paused"),
             SlowCpu { node, step_us } => format!("each step of n{node} takes {}", ms(step_us)),
             SyncError { node } => format!("the next sync of n{node} fails"),
             SlowDisk { node, sync_us } => format!("a sync of n{node} takes {}", ms(sync_us)),
