@@ -133,7 +133,7 @@ fn laravel() {
     let queue =
         |worker: &str| sweep(&format!("{LARAVEL} push"), &["--worker", &format!("{LARAVEL} {worker}")]);
     finds(queue("work"), "stuck", "conflict");
-    only_doubts(queue("work fixed"), &["it depends on a lock"]);
+    spares(queue("work fixed"));
     finds(sweep(&format!("{LARAVEL} read"), &["--stale-reads"]), "lost", "stale-read");
     // The repair reads from the connection that has written.
     only_doubts(
