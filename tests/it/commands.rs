@@ -8,6 +8,7 @@ use std::time::Duration;
 const HEAD: &str = "# Commands
 
 This page is generated from the help of the programs. `plait help COMMAND` shows the same, and explains the values.
+An option that subcommands share is listed once, with the command above them.
 
 A fault has one name. These other names work too: `freeze` for `pause`, `wake` for `resume`, `unplug` and `crash` for
 `power-off`, `partition` for `cut`, and `lossy` for `drop`.
@@ -33,31 +34,52 @@ pub fn aliases(line: &str) -> impl Iterator<Item = &str> {
     rest.and_then(|(_, rest)| rest.split(']').next()).into_iter().flat_map(|names| names.split(", "))
 }
 
+fn words_of(line: &str) -> Vec<&str> {
+    line.split_whitespace().collect()
+}
+
+/// One part of a subcommand's help, without what the page has elsewhere. `parent` is the help of the command above it.
+fn own_lines(part: &str, parent: &str) -> Option<String> {
+    if part.starts_with("Global options:") || part.starts_with("Commands:") {
+        return None;
+    }
+
+    let is_inherited = |line: &&str| {
+        let option = line.trim_start();
+        let is_in_parent = parent.lines().any(|other| words_of(other) == words_of(option));
+        option.starts_with("-h, --help")
+            || option.starts_with("--json ")
+            || (option.starts_with('-') && is_in_parent)
+    };
+    let lines: Vec<&str> = part.lines().filter(|line| !is_inherited(line)).map(str::trim_end).collect();
+    Some(lines.join("\n")).filter(|part| !part.ends_with(':'))
+}
+
 /// Adds the section of a command, and those of its subcommands.
-fn describe(words: &[&str], page: &mut String) {
+fn describe(words: &[&str], parent: &str, page: &mut String) {
     let mut plait = Command::new(binary("plait"));
     plait.args(words).arg("-h").env_clear().env("PLAIT_HOME", "/");
     let help = run(&mut plait, Duration::from_secs(30)).ok().out;
     let help = help.replace("Usage: plait-", "Usage: plait ");
-    let (about, rest) = help.split_once("\n\n").expect("a summary and a usage");
-    let is_common =
-        |line: &&str| ["-h, --help", "help  ", "--json "].iter().any(|it| line.trim_start().starts_with(it));
-    let parts = rest.split("\n\n").filter(|part| words.is_empty() || !part.starts_with("Global options:"));
-    let parts =
-        parts.map(|part| part.lines().filter(|line| words.is_empty() || !is_common(line)).map(str::trim_end));
-    let parts = parts.map(|lines| lines.collect::<Vec<_>>().join("\n")).filter(|part| !part.ends_with(':'));
-    let (level, name) = ("#".repeat(words.len().max(1) + 1), [&["plait"], words].concat().join(" "));
-    *page +=
-        &format!("\n{level} {name}\n\n```text\n{about}\n\n{}\n```\n", parts.collect::<Vec<_>>().join("\n\n"));
+
+    let text = if words.is_empty() {
+        help.trim_end().to_owned()
+    } else {
+        help.split("\n\n").filter_map(|part| own_lines(part, parent)).collect::<Vec<_>>().join("\n\n")
+    };
+    let level = "#".repeat(words.len().max(1) + 1);
+    let name = [&["plait"], words].concat().join(" ");
+    *page += &format!("\n{level} {name}\n\n```text\n{text}\n```\n");
+
     for (name, _) in listed(&help).filter(|(name, _)| *name != "help") {
-        describe(&[words, &[name]].concat(), page);
+        describe(&[words, &[name]].concat(), &help, page);
     }
 }
 
 #[test]
 fn the_reference_is_up_to_date() {
     let (mut page, path) = (HEAD.to_owned(), root().join("docs/reference/commands.md"));
-    describe(&[], &mut page);
+    describe(&[], "", &mut page);
     assert!(page.contains("## plait backup restore\n") && page.contains("## plait chaos hunt\n"), "{page}");
     if std::env::var_os("PLAIT_GOLDEN").is_some_and(|mode| mode == "write") {
         std::fs::write(&path, &page).expect("the page can be written");
