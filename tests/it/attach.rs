@@ -267,7 +267,7 @@ fn a_fourth_machine_watches_loads_and_backs_up() {
     it.all_serve();
     it.attach();
     it.until(&["explain", "-n", "99"], "n2 ended without warning. The fault lasted");
-    it.until(&["explain", "-n", "99"], "n3 was stopped in order. The fault lasted");
+    it.until(&["explain", "-n", "99"], "n3 was stopped gracefully. The fault lasted");
     let events = it.desk.plait(&["events", "-n", "99999", "--json"]).ok().json();
     let events = events["events"].as_array().expect("a list");
     assert_eq!(events.iter().map(Value::to_string).collect::<BTreeSet<_>>().len(), events.len());
@@ -434,5 +434,5 @@ fn an_outage_is_put_down_to_the_right_node() {
     let two = "10 n1 peer_down n2, 11 n1 peer_down n3, 30 n2 process_started";
     assert_eq!(outages(two), ["n2 ended without warning 10..30", "n3 fell silent 11.."]);
     let stop = "10 n3 stopping, 11 n1 peer_down n3, 11 n2 peer_down n3, 15 n3 process_started";
-    assert_eq!(outages(stop), ["n3 was stopped in order 10..15"]);
+    assert_eq!(outages(stop), ["n3 was stopped gracefully 10..15"]);
 }

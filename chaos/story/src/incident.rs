@@ -147,7 +147,7 @@ fn of_process(event: &Event) -> Option<(Kind, &'static str, &'static str)> {
     NODES.contains(&event.who.as_str()).then_some(())?;
     Some(match event.name.as_str() {
         "killed" => (Kind::Down, "was killed", "were killed"),
-        "stopped" => (Kind::Down, "was stopped in order", "were stopped in order"),
+        "stopped" => (Kind::Down, "was stopped gracefully", "were stopped gracefully"),
         "paused" => (Kind::Frozen, "was paused", "were paused"),
         "powered_off" => (Kind::PowerOff, "was powered off", "were powered off"),
         "process_ended" if event.fact("state") == "crashed" => (Kind::Down, "crashed", "crashed"),

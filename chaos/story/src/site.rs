@@ -19,7 +19,7 @@ pub(crate) fn incident(event: &Event, later: &[Event]) -> Option<Incident> {
     let (kind, was) = match event.name.as_str() {
         _ if event.who == "cluster" || NODES.contains(&event.who.as_str()) => return None,
         "killed" => (Kind::Down, "was killed"),
-        "stopped" => (Kind::Down, "was stopped in order"),
+        "stopped" => (Kind::Down, "was stopped gracefully"),
         "paused" => (Kind::Frozen, "was paused"),
         "unit_crashed" if real::server_of(&event.who).is_some() => (Kind::Down, "crashed"),
         _ => return None,

@@ -198,5 +198,5 @@ fn an_application_in_another_namespace_does_all_of_the_guide() {
 
     compose.signal_service("TERM");
     service.end(WAIT_MAX).ok();
-    compose.prints("cat service.log", "stopping the nodes in order");
+    compose.prints("cat service.log", "stopping the nodes gracefully");
 }

@@ -131,7 +131,9 @@ fn rename(word: &str, fields: &mut Map<String, Value>) -> Result<(), &'static st
         "clock" => "wall_jump",
         "full_disk" => "full",
         "stop" => {
-            return Err("the simulator can't stop one node in order; use `kill`, or `upgrade` for all three");
+            return Err(
+                "the simulator can't stop one node gracefully; use `kill`, or `upgrade` for all three",
+            );
         }
         known if FaultKind::NAMES.contains(&known) => known,
         _ => return Ok(()),

@@ -39,7 +39,8 @@ pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
         let pause =
             trial::pause(Duration::from_secs_f64(it.longest_pause_s), it.longest_pause_because.as_ref());
         vec![
-            it.service.to_owned(),
+            // The JSON keeps the longer name, which programs may match.
+            it.service.replace("file store", "files"),
             count(it.yes),
             count(it.no),
             count(it.unknown),

@@ -60,7 +60,7 @@ pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
     crate::home::make_dir(&place.run())?;
     let lock = only_me(place)?;
     let step =
-        ctx.step("stop", if place.is_attached() { "detaching" } else { "stopping the nodes in order" });
+        ctx.step("stop", if place.is_attached() { "detaching" } else { "stopping the nodes gracefully" });
     let ended = end(place).await?;
     step.done(&match ended.len() {
         0 if place.is_attached() => String::new(),

@@ -37,7 +37,7 @@ fn outage(node: &str, kind: Kind, what: &str, from_us: u64, to_us: Option<u64>) 
 /// The end of one process. `life` has all events from its start to the next start, which was at `next_us`.
 fn end(node: &str, life: &[Event], next_us: Option<u64>) -> Option<Incident> {
     if let Some(stop) = life.iter().find(|e| e.who == node && e.name == "stopping") {
-        return Some(outage(node, Kind::Down, "was stopped in order", stop.wall_us, next_us));
+        return Some(outage(node, Kind::Down, "was stopped gracefully", stop.wall_us, next_us));
     }
     let last = life.iter().rposition(|event| event.who == node);
     let after = &life[last.map_or(0, |at| at + 1)..];

@@ -49,9 +49,18 @@ impl Deed {
     pub fn words(self) -> &'static str {
         match self {
             Deed::Kill => "killed",
-            Deed::Stop => "stopped in order",
+            Deed::Stop => "stopped gracefully",
             Deed::Cut => "cut off from the others",
             Deed::Pause => "paused",
+        }
+    }
+
+    /// The value of the JSON field `done`, which programs may match.
+    fn in_json(self) -> &'static str {
+        match self {
+            Deed::Stop => "stopped in order",
+            Deed::Pause => "frozen",
+            Deed::Kill | Deed::Cut => self.words(),
         }
     }
 
@@ -189,7 +198,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
         step.gives(&format!("orders waited {}", text::span(wait)));
         Ok(Noticed {
             deed,
-            done: if deed == Deed::Pause { "frozen" } else { deed.words() },
+            done: deed.in_json(),
             node,
             wait_s: wait.as_secs_f64(),
             connections_lost: after.connections_lost - before.connections_lost,
