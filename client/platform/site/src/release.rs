@@ -21,7 +21,7 @@ use plait_control::ops::unit;
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
-use plait_control::supervise::talk::{self, NodeState, UnitView};
+use plait_control::supervise::talk::{self, NodeState};
 use std::os::unix::fs::symlink;
 use std::path::PathBuf;
 use std::process::Command;
@@ -265,25 +265,6 @@ impl<'a> Switch<'a> {
             .next(format!("let the hook remove only the contents: rm -rf {}/*", changed[0])))
     }
 
-    /// Waits until the gateways reach each running service. A gateway notices a started service up to a second late.
-    async fn services_reachable(&self) -> Res<()> {
-        let look = async || {
-            let units = talk::units(&self.ctx.place).await?;
-            let seen = balance::seen(self.layout(), &units).await;
-            let is_late = |unit: &UnitView| {
-                matches!(unit.role, Role::Proxy | Role::Search | Role::Queue)
-                    && unit.state == NodeState::Running
-                    && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
-            };
-            Ok(units.into_iter().find(is_late).map_or(Ok(()), |late| Err(late.name)))
-        };
-        if let Err(late) = self.ctx.until(SERVING_MAX, look).await? {
-            let logs = self.ctx.command(&format!("site logs {late}"));
-            self.ctx.note(&format!("a gateway does not reach {late}, and the deploy goes on; see {logs}"));
-        }
-        Ok(())
-    }
-
     /// Stops the cron jobs and the workers, closes the gate, and makes the release's services and shared files ready for a
     /// hook. Returns the time at which the gate was closed.
     pub async fn hold(&self, step: &Step<'_>) -> Res<Instant> {
@@ -307,7 +288,7 @@ impl<'a> Switch<'a> {
             let mut programs = self.new.programs()?;
             programs.retain(|program| !is_background(program));
             up::start(ctx, &programs, |late| step.now(late)).await?;
-            self.services_reachable().await?;
+            up::services_reachable(ctx, self.layout()).await?;
         }
         self.new.seed(ctx, true, step).await?;
         Ok(began)

@@ -7,7 +7,7 @@ use crate::code::Listing;
 use crate::description::{self, Application, Mistake, Routing, Service, Site, Source};
 use crate::layout::{Host, Layout, USUAL_SQL_PORT, port};
 use crate::level::{Planner, Unit};
-use crate::status::{self, Status};
+use crate::status::{self, Status, balance};
 use crate::tools::{self, Tools};
 use crate::{preset, scale, seed, variables};
 use plait_control::context::Context;
@@ -16,8 +16,9 @@ use plait_control::home::{self, Lock};
 use plait_control::http::Request;
 use plait_control::ops::{down, unit, up};
 use plait_control::slot::Slot;
+use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
-use plait_control::supervise::talk::{self, NodeState};
+use plait_control::supervise::talk::{self, NodeState, UnitView};
 use plait_control::{events, tail, text};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -27,6 +28,8 @@ use std::time::{Duration, Instant};
 const FIRST_PAGE_MAX: Duration = Duration::from_secs(300);
 /// Longest time between the end of a killed node's units and its own.
 const NODE_END_MAX: Duration = Duration::from_secs(1);
+/// Longest wait for the gateways to find the services.
+const REACHABLE_MAX: Duration = Duration::from_secs(30);
 const LOG_LINES: usize = 6;
 
 /// The options of `plait site up`. One that is `None` or empty keeps its value of the last time. A new `source` begins
@@ -180,6 +183,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
         unit::follow(ctx, &[]).await?;
         return Err(fail);
     }
+    services_reachable(ctx, &layout).await?;
     scale::admit(ctx, &layout).await?;
     step.done(&text::counted(programs.len() as u64, "unit"));
     let application = vec![("application", layout.site.application.title())];
@@ -228,6 +232,26 @@ pub(crate) async fn start(ctx: &Context, programs: &[Program], late: impl Fn(&st
             return ready;
         }
     }
+}
+
+/// Waits until the gateways reach each running service. A gateway notices a started service up to a second late.
+pub(crate) async fn services_reachable(ctx: &Context, layout: &Layout) -> Res<()> {
+    let look = async || {
+        let units = talk::units(&ctx.place).await?;
+        let seen = balance::seen(layout, &units).await;
+        let is_late = |unit: &UnitView| {
+            matches!(unit.role, Role::Proxy | Role::Search | Role::Queue)
+                && unit.state == NodeState::Running
+                && seen.get(&unit.name).is_some_and(|seen| !seen.is_up)
+        };
+        Ok(units.into_iter().find(is_late).map_or(Ok(()), |late| Err(late.name)))
+    };
+
+    if let Err(late) = ctx.until(REACHABLE_MAX, look).await? {
+        let logs = ctx.command(&format!("site logs {late}"));
+        ctx.note(&format!("a gateway does not reach {late} yet; see {logs}"));
+    }
+    Ok(())
 }
 
 /// The first node that runs. Installers expect the first generated id to be 1, which it is only on n1.
