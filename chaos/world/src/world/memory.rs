@@ -9,7 +9,7 @@ use std::cell::Cell;
 const MOUNT_BYTES: u64 = 16 << 20;
 
 thread_local! {
-    /// The memory that each node uses. A gauge is a plain function, and a thread runs one world at a time.
+    /// The memory that each node uses. A gauge is a plain function, so the worlds of a thread share this.
     static USED_BYTES: [Cell<u64>; 3] = const { [Cell::new(0), Cell::new(0), Cell::new(0)] };
 }
 
@@ -23,6 +23,13 @@ impl World {
         let Some(bytes) = self.plan.limits.budget_bytes else { return Budget::default() };
         self.measure_memory(slot);
         Budget::new(bytes, 0, [gauge::<0>, gauge::<1>, gauge::<2>][slot.at()])
+    }
+
+    /// Lets the gauges show this world's faults. Call it before going on, if another world may have run on this thread.
+    pub fn restore_gauges(&self) {
+        for slot in Slot::ALL {
+            self.measure_memory(slot);
+        }
     }
 
     /// Lets a node's gauge show its present fault.

@@ -76,6 +76,8 @@ impl Game {
 
     /// Does all that is due until `to_ns`, or until a stop. Returns false if it has given up because it is late.
     pub fn advance(&mut self, to_ns: u64, stop: &Stop, is_late: &dyn Fn() -> bool) -> bool {
+        self.stage().world.restore_gauges();
+
         let (to_ns, events) = (to_ns.min(END_NS), self.stage().watch.told);
         let (mut seen, mut instants) = (self.stage().messages.newest(), 0_u32);
         loop {

@@ -260,6 +260,26 @@ fn a_frame_depends_only_on_the_run_and_the_moment() {
     assert_eq!(sliced, Some(first.to_string()), "from a saved plan, in many slices");
 }
 
+/// `plait play` keeps spare clusters, which follow behind on the same thread.
+#[test]
+fn runs_that_take_turns_do_not_affect_each_other() {
+    for profile in ["sql-model", "cache-model", "files-model"] {
+        let mut plans = (1..100).map(|seed| plan::draw(seed, profile).expect("the profile exists").json());
+        let plan = plans.find(|plan| plan.contains("low_memory")).expect("a plan has the fault");
+        let start = || Learner::new(json!({ "plan": plan }));
+        let alone = start().pass(20 * SECOND)["fingerprint"].clone();
+
+        let mut ahead = start();
+        let mut behind = start();
+        for _ in 0..40 {
+            ahead.pass(500 * MS);
+            behind.pass(250 * MS);
+        }
+        assert!(alone.is_string());
+        assert_eq!(ahead.frame["whole"]["fingerprint"], alone, "{profile}");
+    }
+}
+
 #[test]
 fn a_plan_of_the_simulator_runs_here_as_it_does_there() {
     let plan = plan::draw(7, "swarm-std").expect("the profile exists");
