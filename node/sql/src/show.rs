@@ -17,6 +17,7 @@ mod users;
 
 use crate::ddl::database;
 use crate::ddl::routine::{self, Routine};
+use crate::execute::held::VEC_BYTES;
 use crate::function::like;
 use crate::parse::show::{Filter, OfCatalogue};
 use crate::session::Context;
@@ -173,7 +174,7 @@ impl Listed {
 
     /// The memory without the definition, which the store holds.
     pub fn bytes(&self) -> usize {
-        size_of::<Listed>() + self.database.len() + self.name.len()
+        2 * VEC_BYTES + size_of::<u64>() + self.database.len() + self.name.len()
     }
 }
 

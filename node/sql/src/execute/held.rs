@@ -22,6 +22,8 @@ const USUAL_PARTS: u64 = 4096;
 const KEPT_BYTES_MAX: u64 = 2 << 30;
 /// The accounts are updated in steps of this size, in bytes.
 const TELL_BYTES: u64 = 64 << 10;
+/// The size of a `Vec` or a `String` with pointers of 64 bits. WebAssembly has shorter ones, and must count the same.
+pub(crate) const VEC_BYTES: usize = 24;
 
 /// The bytes that the statements of one session hold.
 #[derive(Debug, Default, Clone)]

@@ -3,6 +3,7 @@
 //! Invariant: the spans are sorted, do not overlap, and contain every row that meets the path's conditions. They may
 //! contain more: an operand that the key cannot express narrows nothing.
 
+use crate::execute::held::VEC_BYTES;
 use crate::expr::Expr;
 use crate::function::like;
 use crate::plan::access::{How, Path, starts};
@@ -181,7 +182,7 @@ fn spans_within<'r, E>(
                 _ => match meant(column, &datum) {
                     Meant::Exactly(Value::Text(text)) if starts(info, part) == Starts::Listed => {
                         for start in column.order().start_keys(&text, part.prefix) {
-                            let bytes = prefixes.len() * (size_of::<Span>() + 2 * start.len());
+                            let bytes = prefixes.len() * 2 * (VEC_BYTES + start.len());
                             let Some(left) = room.checked_sub(bytes) else { return Ok(all_behind(prefixes)) };
                             *room = left;
                             values.push(start);

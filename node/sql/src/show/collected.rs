@@ -1,6 +1,6 @@
 //! The rows of a SHOW or of `information_schema` while they are built. They count towards the node's memory budget.
 
-use crate::execute::held::Kept;
+use crate::execute::held::{Kept, VEC_BYTES};
 use crate::session::vars::Vars;
 use plait_store::{Error, Value};
 
@@ -17,7 +17,7 @@ pub fn row_bytes(row: &Row) -> usize {
         _ => 0,
     };
     let cells_bytes = row.capacity() * size_of::<Value>() + ALLOCATION_BYTES;
-    size_of::<Row>() + cells_bytes + row.iter().map(heap_bytes).sum::<usize>()
+    VEC_BYTES + cells_bytes + row.iter().map(heap_bytes).sum::<usize>()
 }
 
 #[derive(Debug)]
