@@ -74,7 +74,7 @@ proto:
 
 # Write the expected output of all golden tests again; review the diff
 golden:
-    PLAIT_GOLDEN=write cargo test --workspace --lib -- scripts sql::tests format reference
+    PLAIT_GOLDEN=write cargo test --workspace --lib --test sql -- scripts sql::tests format reference
 
 # Run a benchmark on a running cluster: `just bench txn`, `just bench sql --quick`
 bench *words: build-cluster

@@ -10,7 +10,7 @@ use plait_tests::cluster::Cluster;
 use plait_tests::need;
 use stage::Stage;
 
-/// The scripts that the unit tests of `plait-sql` play without a server.
+/// The scripts that the tests of `plait-sql` play without a server.
 const SCRIPTS: [&str; 2] = [
     include_str!("../../node/sql/scripts/locks/hermitage"),
     include_str!("../../node/sql/scripts/locks/applications"),

@@ -30,9 +30,6 @@ mod statement;
 mod users;
 mod write;
 
-#[cfg(test)]
-mod tests;
-
 pub use activity::{Counts, Others, Process, Traffic};
 pub use bind::stored::compile_check;
 pub use bind::view::view_rank;
@@ -44,6 +41,7 @@ pub use function::like::matches as like;
 pub use function::reals::float_text;
 pub use local::Local;
 pub use parse::delimited::{File, WantedFile};
+pub use parse::text::{EXPR_DEPTH_MAX, TREE_DEPTH_MAX};
 pub use plait_store::memory::{self, Capacity, Usage};
 pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,

@@ -265,6 +265,11 @@ impl Session {
         self.job.is_some()
     }
 
+    /// The open transaction, so that a test can look at its uncommitted writes.
+    pub fn transaction(&mut self) -> Option<&mut Txn> {
+        self.txn.as_mut()
+    }
+
     pub fn in_transaction(&self) -> bool {
         self.txn.is_some()
     }

@@ -32,7 +32,6 @@ fn scan(mode: LockMode, backwards: bool) -> Wanted {
 
 #[test]
 fn each_in_turn() {
-    crate::tests::plant();
     let mut queues = RowLockTable::default();
     assert_eq!(queues.ask(1, T, b"a"), RowLock::Held);
     assert_eq!(queues.ask(1, T, b"a"), RowLock::Held);

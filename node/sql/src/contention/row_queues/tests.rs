@@ -19,7 +19,6 @@ struct Nodes {
 
 impl Nodes {
     fn new() -> Nodes {
-        crate::tests::plant();
         let mut tables: [RowLockTable; 3] = Default::default();
         tables.iter_mut().for_each(|table| table.cluster = Member::new(PATIENCE));
         Nodes { tables, applied: [0; 3], is_cut: [false; 3], arbiter: Arbiter::default(), now: Mono(1) }

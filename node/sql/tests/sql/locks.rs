@@ -1,0 +1,125 @@
+//! Scripts in which several sessions wait for each other. They are in `scripts/locks`.
+//!
+//! `a> statement` runs in that session; `x` and `y` are sessions of the second node, and all others of the first. The
+//! next line is its answer, or `waits`. A line such as `b: ok 1` is the answer of a statement that has waited.
+//! `a times out` lets the time of that session's wait pass. A line that begins with `##` starts anew with an empty store.
+//! With `PLAIT_GOLDEN=write`, the answers in the files are replaced.
+
+use crate::kit::*;
+use plait_base::{Mono, Now, Wall};
+use plait_sql::*;
+use std::collections::{BTreeMap, VecDeque};
+use std::fmt::Write as _;
+
+struct Stage {
+    cluster: Cluster,
+    sessions: BTreeMap<char, Session>,
+    /// The time at which each waiting session gives up.
+    waiting: BTreeMap<char, Mono>,
+    now: Mono,
+}
+
+impl Stage {
+    fn new(slice: u32) -> Stage {
+        let mut cluster = Cluster::new(Settings::default());
+        cluster.nodes.iter_mut().for_each(|node| node.slice = slice);
+        Stage { cluster, sessions: BTreeMap::new(), waiting: BTreeMap::new(), now: Mono(0) }
+    }
+
+    /// Runs a session until it has its answer; `None` if it waits.
+    fn run(&mut self, name: char) -> Option<String> {
+        let session = self.sessions.get_mut(&name).expect("it has got a statement");
+        let now = Now { mono: self.now, wall: Wall(1_709_210_096_000_000 + (self.now.0 / 1000) as i64) };
+        self.waiting.remove(&name);
+        loop {
+            match self.cluster.nodes[session.slot().at()].run_as(session, name.into(), now) {
+                Progress::Yield => unreachable!("the kit goes on by itself"),
+                Progress::Wait(until) => {
+                    self.waiting.insert(name, until);
+                    break None;
+                }
+                Progress::Order(op) => session.resume(Ok(self.cluster.order(op))),
+                Progress::Reply { reply, .. } => break Some(shown(reply)),
+            }
+        }
+    }
+
+    /// Runs one line of a script, and then the sessions that it has woken.
+    fn play(&mut self, line: &str, out: &mut String) {
+        let name = line.chars().next().expect("a line begins with a name");
+        if let Some((_, text)) = line.split_once("> ") {
+            let slot = slot(if name < 'x' { 1 } else { 2 });
+            let session = self.sessions.entry(name).or_insert_with(|| Session::new(slot));
+            if session.start(Request::Sql { text: text.into(), multi: true }).is_err() {
+                return out.push_str("still waits\n");
+            }
+        } else {
+            self.now = self.now.max(self.waiting[&name]);
+        }
+        let (mut called, mut answers) = (VecDeque::from([u64::from(name)]), BTreeMap::new());
+        loop {
+            called.extend(self.cluster.nodes.iter_mut().flat_map(|node| node.local.queues.called()));
+            let Some(name) = called.pop_front().map(|number| char::from(number as u8)) else { break };
+            answers.extend(self.run(name).map(|answer| (name, answer)));
+        }
+        writeln!(out, "{}", answers.remove(&name).as_deref().unwrap_or("waits")).expect("it is a string");
+        answers.iter().for_each(|(name, answer)| writeln!(out, "{name}: {answer}").expect("it is a string"));
+    }
+}
+
+/// The last result of a request, on one line.
+fn shown(reply: Result<Reply, Error>) -> String {
+    let error = match reply.map(|mut reply| reply.results.pop()) {
+        Ok(Some(StepResult::Rows(rows))) => {
+            let row = |row: &Vec<Value>| row.iter().map(Value::to_string).collect::<Vec<_>>().join(" ");
+            return format!("({})", rows.rows.values().iter().map(row).collect::<Vec<_>>().join(", "));
+        }
+        Ok(done) => return format!("ok {}", done.as_ref().map_or(0, affected)),
+        Err(Error::After { error, .. }) => *error,
+        Err(error) => error,
+    };
+    match error {
+        Error::Deadlock => "deadlock".into(),
+        Error::NewerRow { .. } => "newer row".into(),
+        Error::Conflict { .. } => "conflict".into(),
+        error => format!("error {}", error.code().0),
+    }
+}
+
+fn played(script: &str, slice: u32) -> String {
+    let (mut stage, mut out) = (Stage::new(slice), String::new());
+    for line in script.lines() {
+        if line.starts_with("##") {
+            stage = Stage::new(slice);
+        }
+        let is_input = line.get(1..).is_some_and(|rest| rest.starts_with("> ") || rest == " times out");
+        if is_input || line.is_empty() || line.starts_with('#') {
+            writeln!(out, "{line}").expect("it is a string");
+        }
+        if is_input {
+            stage.play(line, &mut out);
+        }
+    }
+    out
+}
+
+#[test]
+#[allow(clippy::disallowed_methods)] // It reads and writes only its scripts.
+fn scripts_of_several_sessions() {
+    plant();
+    for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/locks")).expect("it is there")
+    {
+        let path = file.expect("it can be listed").path();
+        let script = std::fs::read_to_string(&path).expect("it is text");
+        if std::env::var("PLAIT_GOLDEN").is_ok_and(|what| what == "write") {
+            std::fs::write(&path, played(&script, 1000)).expect("a script can be written");
+            continue;
+        }
+        for slice in [1000, 3, 1] {
+            let now = played(&script, slice);
+            for (at, (now, expected)) in now.lines().chain([""]).zip(script.lines().chain([""])).enumerate() {
+                assert_eq!(now, expected, "line {} of {}, in slices of {slice}", at + 1, path.display());
+            }
+        }
+    }
+}

@@ -1,0 +1,26 @@
+//! Tests of sessions on the row store: property tests and short scenarios.
+//!
+//! They are outside `src/` so that they run on the optimised library. Unit tests get an unoptimised copy of it.
+
+mod add;
+mod catalogue;
+mod export;
+mod foreign;
+mod ids;
+mod indexes;
+mod kit;
+mod layouts;
+mod locks;
+mod memory;
+mod named;
+mod outcomes;
+mod pieces;
+mod queues;
+mod replay;
+mod risks;
+mod scan;
+mod scripts;
+mod serial;
+mod session;
+#[cfg(feature = "zoo")]
+mod zoo;
