@@ -55,6 +55,32 @@ fn a_lost_update_is_found_made_small_and_drawn() {
 }
 
 #[test]
+fn a_recorded_seed_is_replayed_and_a_missing_one_is_searched_for() {
+    let path = std::env::temp_dir().join(format!("plait-zoo-seeds-{}", std::process::id()));
+    let file = path.to_str().expect("a path of ours is text");
+    let write = |text: &str| std::fs::write(file, text).expect("a temporary file");
+    let zoo = |words: &[&str]| chaos(&[&["zoo", "--ranges", "1"], words].concat());
+    let has_searched = |ran: Ran| ran.err.contains("no recorded seed finds");
+
+    // With `--seeds 0`, only the recorded seed runs.
+    write(r#"{"ClockReadBefore": 27}"#);
+    assert!(!has_searched(zoo(&["--replay", file, "--seeds", "0"]).ok()));
+    write(r#"{"ClockReadBefore": 1}"#);
+    assert_eq!(zoo(&["--replay", file, "--seeds", "0"]).code, Some(1));
+
+    write(r#"{"ClockReadBefore": 27, "NoSync": null}"#);
+    assert!(has_searched(zoo(&["--record", file, "--bug", "NoSync"]).ok()));
+    let replayed = zoo(&["--replay", file, "--seeds", "0"]).ok();
+    assert!(replayed.out.contains("2 of 2 seen"), "{replayed}");
+
+    for text in ["", "{}", r#"{"NoSuchBug": 1}"#, r#"{"NoSync": -1}"#] {
+        write(text);
+        assert_eq!(zoo(&["--replay", file]).code, Some(2), "{text}");
+    }
+    std::fs::remove_file(file).expect("it was there");
+}
+
+#[test]
 fn nonsense_is_refused() {
     assert_eq!(chaos(&["run", "--seed", "seven"]).code, Some(2));
     assert_eq!(chaos(&["run", "--seed", "7", "--bug", "NoSuchBug"]).code, Some(2));

@@ -6,7 +6,7 @@
 pub(crate) mod show;
 
 use crate::hunt::{self, Hunt};
-use crate::{bank, explain, live, replay, shrink, twin, zoo_table};
+use crate::{bank, explain, live, replay, shrink, twin, zoo_seeds, zoo_table};
 use clap::{Args, Parser, Subcommand};
 use plait_control::text::counted;
 use plait_load::span;
@@ -71,6 +71,29 @@ struct Shrink {
     /// With `--zoo`: give up on a bug after this number of seeds.
     #[arg(long, default_value_t = 2000)]
     seeds: u64,
+}
+
+#[derive(Args)]
+struct Zoo {
+    /// Only these bugs, as in `A,B`.
+    #[arg(long)]
+    bug: Option<String>,
+    /// Give up on a bug after this number of seeds in each range.
+    #[arg(long, default_value_t = 500)]
+    seeds: u64,
+    /// Number of separate ranges of seeds; the table shows their median.
+    #[arg(long, default_value_t = 5)]
+    ranges: u64,
+    #[arg(long, default_value_t = 2)]
+    jobs: usize,
+    #[arg(long, default_value = "swarm-std")]
+    profile: String,
+    /// Write the seed that finds each bug into this file; those in it are tried first.
+    #[arg(long, value_name = "FILE")]
+    record: Option<PathBuf>,
+    /// Plant the bugs of such a file, and search only if a recorded seed misses its bug.
+    #[arg(long, value_name = "FILE", conflicts_with = "record")]
+    replay: Option<PathBuf>,
 }
 
 #[derive(Subcommand)]
@@ -143,21 +166,7 @@ enum Verb {
         child: Option<twin::Child>,
     },
     /// Mutation testing: plant each known bug, and count the seeds until a check finds it.
-    Zoo {
-        /// Only these bugs, as in `A,B`.
-        #[arg(long)]
-        bug: Option<String>,
-        /// Give up on a bug after this number of seeds in each range.
-        #[arg(long, default_value_t = 500)]
-        seeds: u64,
-        /// Number of separate ranges of seeds; the table shows their median.
-        #[arg(long, default_value_t = 5)]
-        ranges: u64,
-        #[arg(long, default_value_t = 2)]
-        jobs: usize,
-        #[arg(long, default_value = "swarm-std")]
-        profile: String,
-    },
+    Zoo(Zoo),
     /// Make a failing plan small: remove everything that the failure does not need.
     Shrink(Shrink),
     /// Run the plans of a directory that failed once and must not fail again.
@@ -239,7 +248,7 @@ pub fn main() -> ExitCode {
                 None => code(twin::twin(seeds, &draw, with.as_deref(), json)),
             }
         }),
-        Verb::Zoo { bug, seeds, ranges, jobs, profile } => zoo_verb(bug, seeds, ranges, jobs, &profile, json),
+        Verb::Zoo(args) => zoo_verb(args, json),
         Verb::Shrink(args) => shrink_verb(args, json),
         Verb::Bank { dir } => bank::bank(&dir, json).map(ExitCode::from),
         Verb::Report { path, seed, what, model, out } => report_verb(path, seed, &what, model, out, json),
@@ -527,9 +536,25 @@ fn the_zoo(names: Option<&str>, profile: &str) -> Result<Vec<Bug>, Usage> {
     }
 }
 
-fn zoo_verb(bug: Option<String>, seeds: u64, ranges: u64, jobs: usize, profile: &str, json: bool) -> Answer {
-    let bugs = the_zoo(bug.as_deref(), profile)?;
-    Ok(code(zoo_table::table(&bugs, seeds, ranges, jobs, profile, json)))
+fn zoo_verb(args: Zoo, json: bool) -> Answer {
+    let Zoo { mut bug, seeds, ranges, jobs, profile, record, replay } = args;
+    let recorded = match (&replay, &record) {
+        (Some(file), _) => Some(zoo_seeds::read(file)?),
+        (_, Some(file)) => Some(zoo_seeds::read_or_empty(file)?),
+        _ => None,
+    };
+    if bug.is_none() && replay.is_some() {
+        let names: Vec<&str> = recorded.iter().flatten().map(|(name, _)| name.as_str()).collect();
+        bug = Some(names.join(","));
+    }
+
+    let bugs = the_zoo(bug.as_deref(), &profile)?;
+    let result = zoo_table::table(&bugs, recorded.as_ref(), seeds, ranges, jobs, &profile, json);
+
+    if let (Some(file), Ok((_, found))) = (&record, &result) {
+        zoo_seeds::update(file, found.clone())?;
+    }
+    Ok(code(result.map(|(verdict, _)| verdict)))
 }
 
 /// Describes a run in one line.

@@ -21,6 +21,7 @@ mod progress;
 mod replay;
 mod shrink;
 mod twin;
+mod zoo_seeds;
 mod zoo_table;
 
 /// Runs the program, and returns its exit code.

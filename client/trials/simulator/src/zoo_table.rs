@@ -3,6 +3,7 @@
 
 use crate::cli::ToDraw;
 use crate::progress::Progress;
+use crate::zoo_seeds::RecordedSeeds;
 use plait_world::plan::Plan;
 use plait_world::run::{OurBug, Verdict, run};
 use plait_world::zoo::{self, Bug};
@@ -30,6 +31,11 @@ struct Row {
 }
 
 impl Row {
+    /// The seed that has detected the bug in the first range, which begins with seed 1.
+    fn seed(&self) -> Option<u64> {
+        self.found.first().copied().flatten()
+    }
+
     fn median(&self) -> Option<u64> {
         let mut all: Vec<u64> = self.found.iter().map(|n| n.unwrap_or(u64::MAX)).collect();
         all.sort_unstable();
@@ -37,14 +43,16 @@ impl Row {
     }
 }
 
+/// Searches for each bug, and prints the table. Returns the verdict, and the seeds that were found in the first range.
 pub fn table(
     bugs: &[Bug],
+    recorded: Option<&RecordedSeeds>,
     seeds: u64,
     ranges: u64,
     jobs: usize,
     profile: &str,
     as_json: bool,
-) -> Result<Verdict, OurBug> {
+) -> Result<(Verdict, RecordedSeeds), OurBug> {
     let mut rows = Vec::new();
     if !as_json {
         println!(
@@ -53,7 +61,14 @@ pub fn table(
         );
     }
     for bug in bugs {
-        let row = one(*bug, seeds, ranges, jobs, profile)?;
+        let first = recorded.and_then(|seeds| *seeds.get(bug.name())?);
+        let row = one(*bug, first, seeds, ranges, jobs, profile)?;
+
+        let is_replayed = first.is_some() && row.seed() == first;
+        if recorded.is_some() && !is_replayed {
+            crate::progress::erase();
+            eprintln!("no recorded seed finds {}, so it was searched for", bug.name());
+        }
         if !as_json {
             let found = row.found.iter().flatten().count();
             let or_dash = |n: Option<u64>| n.map_or("–".to_owned(), |n| n.to_string());
@@ -100,10 +115,22 @@ pub fn table(
             println!("this seed also fails without a planted bug: {command}");
         }
     }
-    Ok(if missed.is_empty() && failed_controls.is_empty() { Verdict::Valid } else { Verdict::Invalid })
+
+    let verdict =
+        if missed.is_empty() && failed_controls.is_empty() { Verdict::Valid } else { Verdict::Invalid };
+    let found = rows.iter().map(|row| (row.bug.name().to_owned(), row.seed()));
+    Ok((verdict, found.collect()))
 }
 
-fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<Row, OurBug> {
+/// Searches for one bug in each range. The first range tries the seed `first` before its own.
+fn one(
+    bug: Bug,
+    first: Option<u64>,
+    seeds: u64,
+    ranges: u64,
+    jobs: usize,
+    profile: &str,
+) -> Result<Row, OurBug> {
     zoo::release(Some(bug));
     let draw =
         ToDraw { profile: bug.profile(profile).to_owned(), workload: None, bug: Some(bug.name().to_owned()) };
@@ -120,7 +147,8 @@ fn one(bug: Bug, seeds: u64, ranges: u64, jobs: usize, profile: &str) -> Result<
                         return;
                     }
                     let mut others = BTreeMap::new();
-                    let found = search(bug, range, seeds, &draw, &mut others, &progress);
+                    let first = if range == 0 { first } else { None };
+                    let found = search(bug, range, first, seeds, &draw, &mut others, &progress);
                     let mut row = row.lock().expect("no searcher panics while it adds up");
                     for (name, n) in others {
                         *row.3.entry(name).or_default() += n;
@@ -175,12 +203,14 @@ fn first_failure(plan: &Plan, twins: bool) -> Result<Option<String>, OurBug> {
 fn search(
     bug: Bug,
     range: u64,
+    first: Option<u64>,
     seeds: u64,
     draw: &ToDraw,
     others: &mut BTreeMap<String, u64>,
     progress: &Progress,
 ) -> Result<Option<(u64, String)>, OurBug> {
-    for n in 1..=seeds {
+    let rest = (1..=seeds).filter(|n| Some(*n) != first);
+    for n in first.into_iter().chain(rest) {
         progress.now(format_args!("{}: seed {n} of at most {seeds} in range {}", bug.name(), range + 1));
         match first_failure(&draw.plan(range * RANGE + n), bug.needs_twins())? {
             Some(by) if bug.is_seen_by(&by) => return Ok(Some((n, by))),
