@@ -90,8 +90,10 @@ fn the_tests_reuse_each_crate_of_the_clusters_build() {
     let of_cluster = crates("-p plait -p plait-chaos -p plait-bench --no-default-features -e normal,build");
     assert!(of_cluster.len() > 200);
 
-    // These are the packages of `./tests/run`, and of `cargo test --release`.
-    for selection in ["--workspace", "-e normal,build,dev"] {
+    // These are the packages of `./tests/run`, and of `cargo test --release` with and without `--workspace`.
+    for selection in
+        ["--workspace --no-default-features --features plait/simulator", "--workspace", "-e normal,build,dev"]
+    {
         let of_tests = crates(selection);
         assert_eq!(of_cluster.difference(&of_tests).collect::<Vec<_>>(), [""; 0], "{selection}");
     }

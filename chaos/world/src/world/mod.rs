@@ -485,6 +485,3 @@ fn calm_spans(plan: &Plan) -> Vec<(u64, u64)> {
     calm.push((from, u64::MAX));
     calm
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,9 +1,10 @@
 //! Tests of the simulator itself: the same plan gives the same run, and a run without faults is valid.
 
-use super::diagram::Message;
-use crate::plan;
-use crate::run::{Verdict, run, run_listing, run_watched};
 use plait_consensus::Sign;
+use plait_world::plan;
+use plait_world::run::{Verdict, run, run_listing, run_watched};
+use plait_world::world::diagram::Message;
+use plait_world::world::story::Level;
 
 #[test]
 fn a_calm_run_is_valid_and_busy() {
@@ -40,7 +41,7 @@ fn one_plan_has_one_run() {
 fn a_story_changes_nothing() {
     let plan = plan::draw(8, "swarm-std").expect("the profile exists");
     let silent = run(&plan, true, None).expect("the harness is sound");
-    let told = run(&plan, true, Some(super::Level::Events)).expect("the harness is sound");
+    let told = run(&plan, true, Some(Level::Events)).expect("the harness is sound");
     assert_eq!(silent.hash, told.hash);
     assert!(!told.story.is_empty());
 }
