@@ -3,7 +3,6 @@
 use crate::kit::*;
 use plait_base::{Mono, Now};
 use plait_sql::*;
-use plait_store::*;
 use std::time::Duration;
 
 /// Two sessions (ids 1 and 2) on the first node, and a table with two rows (ids 1 and 2).
