@@ -11,9 +11,10 @@ use plait_tests::need;
 use stage::Stage;
 
 /// The scripts that the tests of `plait-sql` play without a server.
-const SCRIPTS: [&str; 2] = [
+const SCRIPTS: [&str; 3] = [
     include_str!("../../node/sql/scripts/locks/hermitage"),
     include_str!("../../node/sql/scripts/locks/applications"),
+    include_str!("../../node/sql/scripts/locks/sessions"),
 ];
 
 #[test]

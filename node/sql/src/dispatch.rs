@@ -110,14 +110,14 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         command,
         Command::Show(Subject::Node(OfNode::Warnings { .. } | OfNode::WarningCount { .. }), _)
     ) {
-        vars.warnings.clear();
+        vars.state.warnings.clear();
     }
     match &command {
         Command::Define(_) | Command::Drop { temporary: false, .. } if vars.locks.has(READ_LOCK) => {
             return Err(has_read_lock());
         }
         Command::Define(definition) => may_define(definition, vars)?,
-        Command::Drop { temporary: false, .. } if vars.system.read_only => {
+        Command::Drop { temporary: false, .. } if vars.state.system.read_only => {
             return Err(crate::ddl::read_only());
         }
         Command::Drop { tables, views: true, .. } => {

@@ -21,6 +21,7 @@ use crate::session::vars::Vars;
 use crate::session::{Context, hangs_up};
 use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
+use crate::statement::run::row_count;
 use crate::statement::{Statement, start};
 use plait_store::{Datum, Done, Error, StepResult};
 use std::collections::VecDeque;
@@ -41,6 +42,8 @@ pub(crate) struct Script {
     what: What,
     /// True if the result of the current action is not for the client.
     quiet: bool,
+    /// True if the result of the current statement is yet to become `ROW_COUNT()`.
+    sets_row_count: bool,
     /// The action that drops a new table if the current action fails to fill it.
     undo: Option<Box<Action>>,
     /// The procedure that the current statement has called, and whether one of its statements is running.
@@ -80,6 +83,7 @@ impl Script {
             actions: VecDeque::new(),
             what: What::Run,
             quiet: false,
+            sets_row_count: false,
             undo: None,
             call: None,
         }
@@ -153,6 +157,11 @@ impl Script {
     /// a statement, which can still fail.
     pub fn settle(&mut self, results: &mut Vec<StepResult>, vars: &mut Vars) -> bool {
         self.undo = None;
+        if self.sets_row_count && self.actions.is_empty() {
+            vars.state.row_count = results.last().map_or(vars.state.row_count, row_count);
+            self.sets_row_count = false;
+        }
+
         let mut quiet = std::mem::take(&mut self.quiet);
         if let Some((interpreter, running @ true)) = &mut self.call
             && self.actions.is_empty()
@@ -169,6 +178,7 @@ impl Script {
     /// or with a procedure's handler.
     pub fn recover(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
         (self.quiet, self.actions) = (false, VecDeque::new());
+        self.sets_row_count = false;
         if let Some(undo) = self.undo.take().filter(|_| !hangs_up(&error)) {
             self.actions = [Control::Quietly(undo), Control::Fail(error)].map(Action::Script).into();
             return Ok(());
@@ -190,6 +200,11 @@ impl Script {
         self.undo.is_some() || self.actions.iter().any(is_part)
     }
 
+    /// Returns whether a procedure is running.
+    pub fn is_calling(&self) -> bool {
+        self.call.is_some()
+    }
+
     /// Ends the script early.
     pub fn abandon(&mut self, vars: &mut Vars) {
         if let Some((mut interpreter, true)) = self.call.take() {
@@ -204,12 +219,13 @@ impl Script {
         if let Next::End = next {
             let outs = interpreter.parameters(vars.zone()).map(StepResult::Rows);
             self.call = None;
-            let done = StepResult::Done(Done { affected: vars.row_count.max(0) as u64, ..Done::default() });
+            let done = StepResult::Done(Done { affected: vars.state.row_count as u64, ..Done::default() });
             return Ok(outs.into_iter().chain([done]).map(Action::Answer).collect());
         }
         interpreter.exchange(vars);
         *running = true;
         vars.counts.called += 1;
+        self.sets_row_count = matches!(next, Next::Command(_));
         match next {
             Next::Run(parsed) if parsed.syntax.asks => Ok(vec![start(parsed, vars, ctx)?]),
             Next::Run(parsed) => Ok(vec![Statement::action(parsed)]),
@@ -226,6 +242,7 @@ impl Script {
         ctx: &Context<'_>,
     ) -> Result<Option<Vec<Action>>, Error> {
         vars.watch.text = Text::Request;
+        self.sets_row_count = true;
         if self.call.is_some() {
             return self.plan_called(vars, ctx).map(Some);
         }
@@ -270,8 +287,8 @@ impl Script {
                         what: "statements after LOAD DATA in one request".into(),
                     });
                 }
-                let (load, file) = load::parse(&mut tokens, vars.system.database.charset())?;
-                vars.warnings.clear();
+                let (load, file) = load::parse(&mut tokens, vars.state.system.database.charset())?;
+                vars.state.warnings.clear();
                 (vars.load, vars.wants_file) = (Some(Box::new(load)), Some(Box::new(file)));
                 Ok(None)
             }

@@ -21,9 +21,11 @@ pub(crate) mod mode;
 pub(crate) mod named;
 pub(crate) mod sending;
 pub(crate) mod settings;
+pub(crate) mod state;
 pub(crate) mod steps;
 pub(crate) mod system;
 pub(crate) mod temporary;
+pub(crate) mod transaction;
 pub(crate) mod vars;
 pub(crate) mod work;
 
@@ -33,7 +35,7 @@ use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
 use crate::script::Script;
-use crate::session::action::{Action, Drops, Savepoint, Work};
+use crate::session::action::{Action, Drops, Work};
 use crate::session::steps::Steps;
 use crate::session::vars::Vars;
 use job::Plan;
@@ -42,6 +44,7 @@ use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue};
 use std::time::Duration;
+use transaction::{Begin, Characteristics, TransactionStart};
 use work::Working;
 
 /// Maximum number of retries after a conflict, for a statement that runs in its own transaction.
@@ -124,6 +127,7 @@ pub struct Session {
     pub(crate) slot: Slot,
     /// The open transaction.
     pub(crate) txn: Option<Txn>,
+    txn_start: TransactionStart,
     /// The statements of the open transaction, for a replay at COMMIT.
     pub(crate) log: StatementLog,
     /// True if a transaction has ended, and its locks are not released yet. The next one may be open already.
@@ -150,6 +154,7 @@ impl Session {
         Session {
             slot,
             txn: None,
+            txn_start: TransactionStart::Settled,
             log: StatementLog::default(),
             has_ended: false,
             job: None,
@@ -197,8 +202,9 @@ impl Session {
         };
         let action = match request {
             Request::Begin { isolation } => {
-                self.vars.locked = false;
-                Action::Begin(Some(isolation))
+                let mut begin = Begin::of(&self.vars);
+                begin.characteristics.isolation = Some(isolation);
+                Action::Begin(begin)
             }
             Request::Run(steps) => Action::Work(Work::Steps(Steps::new(steps))),
             Request::Commit => Action::Commit,
@@ -339,6 +345,7 @@ impl Session {
         job.piece_bytes = local.piece_bytes;
         job.lease_missed.take_if(|_| ctx.may_read.is_ok());
         job.settle_preparation(ctx.now.mono);
+        job.is_partly_done |= job.has_call_committed();
         if let Some(op) = job.send_more() {
             self.job = Some(job);
             return Progress::Order(op);
@@ -359,9 +366,15 @@ impl Session {
                     job.lease_missed = None;
                     self.end_starving(&mut job);
                     let Err(error) = self.replay_failed(&mut job, error) else { continue };
+                    self.settle_transaction(Some(&error));
+
+                    let asks_for_retry = error.retry();
                     let error = job.after_implicit_commit(error);
                     let Err(error) = job.recover(error, &mut self.vars) else { continue };
+                    let error = if asks_for_retry { job.after_partial_effect(error) } else { error };
+
                     self.vars.failed(&error);
+                    self.vars.watch.text = watch::Text::default();
                     self.failed_after_commit = job.seqno.is_some();
                     let after = matches!(job.plan, Plan::Sql(_)) && !job.results.is_empty();
                     let hangup = hangs_up(&error);
@@ -431,9 +444,12 @@ impl Session {
             Phase::Drop(mut drops) => {
                 let name = drops.names.pop_front();
                 match job.ruled(store) {
-                    Ok(_) => {}
+                    Ok(_) => drops.has_dropped = true,
                     Err(Error::NoTable { .. }) => drops.missing.extend(name),
-                    Err(error) => return Flow::Fail(error),
+                    Err(error) => {
+                        job.is_partly_done |= drops.has_dropped;
+                        return Flow::Fail(error);
+                    }
                 }
                 self.drop_next(job, drops)
             }
@@ -443,6 +459,7 @@ impl Session {
     /// Begins the request's next action, or answers.
     fn next(&mut self, job: &mut Job, store: &Store, local: &mut Local, ctx: &Context<'_>) -> Flow {
         self.end_starving(job);
+        self.settle_transaction(None);
         self.vars.temporary.settle(self.txn.is_some());
         let between = match &mut job.plan {
             Plan::Sql(script) => script.settle(&mut job.results, &mut self.vars),
@@ -451,6 +468,7 @@ impl Session {
         if between {
             job.settled_results = job.results.len();
             job.has_committed_transaction = false;
+            job.is_partly_done &= job.is_calling();
         }
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
@@ -476,12 +494,12 @@ impl Session {
             results: std::mem::take(&mut job.results),
             seqno: job.seqno,
             in_transaction: self.txn.is_some(),
-            autocommit: self.vars.autocommit,
+            autocommit: self.vars.autocommit(),
             warnings: self.vars.warnings(),
-            warning_list: self.vars.warnings[..self.vars.warnings().into()].to_vec(),
+            warning_list: self.vars.state.warnings[..self.vars.warnings().into()].to_vec(),
             prepared: self.vars.prepared.take(),
             rest,
-            patience: self.vars.patience,
+            patience: self.vars.state.system.patience,
             texts: self.vars.texts(),
             wants_file: self.vars.wants_file.take(),
             selected: std::mem::take(&mut self.vars.has_selected)
@@ -501,16 +519,12 @@ impl Session {
         if let Some(lost) = self.vars.locks.lost(store) {
             return Flow::Fail(lost);
         }
+        if matches!(action, Action::Rollback | Action::Create(_) | Action::Alter(_) | Action::Drop(_)) {
+            self.vars.reset_next_transaction();
+        }
+
         match action {
-            Action::Begin(isolation) => {
-                if self.txn.is_some() {
-                    return self.commit(job, store, ctx, Some(Action::Begin(isolation)));
-                }
-                let usual = self.vars.take_isolation();
-                self.open(isolation.unwrap_or(usual));
-                job.results.push(StepResult::Done(Done::default()));
-                Flow::Continue
-            }
+            Action::Begin(begin) => self.begin(job, begin, store, ctx),
             Action::Commit => self.commit(job, store, ctx, None),
             Action::Rollback => {
                 self.txn = None;
@@ -518,29 +532,22 @@ impl Session {
                 Flow::Continue
             }
             Action::Work(work) => {
-                let own = match &mut self.txn {
-                    Some(txn) => {
-                        txn.mark();
-                        None
-                    }
-                    None if !self.vars.autocommit => {
-                        let isolation = self.vars.take_isolation();
-                        self.open(isolation).mark();
-                        None
-                    }
-                    None => Some(Txn::new(self.vars.take_isolation())),
-                };
-                job.phase = Phase::Work(Working::new(work, own, RETRIES_MAX, job.results.len()));
+                let own = self.transaction_for(&work);
+                job.phase =
+                    Phase::Work(Working::new(work, own, RETRIES_MAX, job.results.len(), self.vars.save()));
                 Flow::Continue
             }
             Action::Aside(work) => {
                 if matches!(&work, Work::Named(named) if named.is_get()) {
                     watch::named_lock(job.text(), &mut self.vars);
                 }
+                if self.txn.is_none() {
+                    self.vars.enter_transaction(Characteristics::default());
+                }
                 let own = Some(Txn::new(Isolation::ReadCommitted));
                 // Lock functions retry until their time-out, however often other sessions get the lock first.
                 let tries = if matches!(work, Work::Named(_)) { u32::MAX } else { RETRIES_MAX };
-                job.phase = Phase::Work(Working::new(work, own, tries, job.results.len()));
+                job.phase = Phase::Work(Working::new(work, own, tries, job.results.len(), self.vars.save()));
                 Flow::Continue
             }
             Action::Whole(isolation, work) => {
@@ -550,8 +557,15 @@ impl Session {
                             .into(),
                     });
                 }
-                self.vars.take_access_mode();
-                job.phase = Phase::Work(Working::new(work, Some(Txn::new(isolation)), 0, job.results.len()));
+                self.vars.enter_transaction(self.vars.state.next_transaction);
+                self.vars.reset_next_transaction();
+                job.phase = Phase::Work(Working::new(
+                    work,
+                    Some(Txn::new(isolation)),
+                    0,
+                    job.results.len(),
+                    self.vars.save(),
+                ));
                 Flow::Continue
             }
             Action::Create(def) => {
@@ -596,6 +610,11 @@ impl Session {
                 Ok(()) => self.act(job, crate::script::done(), store, ctx),
                 Err(error) => job.fail_or_await_lease(error, Action::Use(name), ctx),
             },
+            Action::Set { state, global_slow_us } => {
+                self.vars.state = state;
+                self.vars.global_slow_us = global_slow_us.unwrap_or(self.vars.global_slow_us);
+                self.act(job, crate::script::done(), store, ctx)
+            }
             Action::Answer(result) => {
                 // Disable replay: this statement may have changed a variable that an earlier statement read.
                 self.log.forget();
@@ -605,34 +624,11 @@ impl Session {
         }
     }
 
-    fn savepoint(&mut self, job: &mut Job, what: Savepoint) -> Flow {
-        self.log.forget();
-        if self.txn.is_none() && !self.vars.autocommit {
-            let isolation = self.vars.take_isolation();
-            self.open(isolation);
-        }
-        let done = match (&mut self.txn, &what) {
-            (Some(txn), Savepoint::Set(name)) => txn.savepoint(name.clone()),
-            (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
-            (Some(txn), Savepoint::Release(name)) => txn.release(name),
-            // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
-            (None, Savepoint::Set(_)) => Ok(()),
-            (None, Savepoint::Back(name) | Savepoint::Release(name)) => Err(Txn::no_savepoint(name)),
-        };
-        match done {
-            Ok(()) => {
-                self.vars.temporary.savepoint(&what);
-                job.results.push(StepResult::Done(Done::default()));
-                Flow::Continue
-            }
-            Err(error) => Flow::Fail(error),
-        }
-    }
-
     /// After an implicit commit, runs the action `then` that caused it. Otherwise reports the result of COMMIT.
     fn committed(&mut self, job: &mut Job, store: &Store, ctx: &Context<'_>, then: Option<Action>) -> Flow {
         self.has_ended = true;
         self.vars.temporary.commit();
+        self.vars.reset_next_transaction();
         match then {
             Some(action) => self.act(job, action, store, ctx),
             None => {
@@ -640,13 +636,6 @@ impl Session {
                 Flow::Continue
             }
         }
-    }
-
-    /// Opens a transaction.
-    pub(crate) fn open(&mut self, isolation: Isolation) -> &mut Txn {
-        self.log = StatementLog::default();
-        self.admitted[0] = 0;
-        self.txn.insert(Txn::new(isolation))
     }
 }
 

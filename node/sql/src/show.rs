@@ -141,7 +141,6 @@ impl Answer {
         let bytes: usize = self.rows.iter().map(row_bytes).sum();
         vars.held.admit(2 * bytes as u64, "The answer", "Ask for fewer rows at a time")?;
 
-        vars.row_count = -1;
         Ok(StepResult::Rows(Rows { columns: self.heads, rows: self.rows.into() }))
     }
 }

@@ -18,7 +18,7 @@ use crate::session::Context;
 use crate::session::action::{Action, Turn, Work};
 use crate::session::env::{Env, without_tables};
 use crate::session::named::Named;
-use crate::session::vars::{Saved, Vars};
+use crate::session::vars::Vars;
 use compiled::{Compiled, Parsed};
 use plait_base::Mono;
 use plait_store::{Error, LockMode, Locking, Op, StepResult};
@@ -37,8 +37,8 @@ enum Task {
 pub(crate) struct Statement {
     task: Task,
     run: Option<Box<Run>>,
-    /// What the session was like when the statement first began.
-    before: Option<Saved>,
+    /// True once its first attempt has begun.
+    has_begun: bool,
     deadline: Option<Mono>,
     /// True if it reads or changes something of the session, so that running it later would not be the same.
     touches_session: bool,
@@ -48,7 +48,7 @@ pub(crate) struct Statement {
 
 impl Statement {
     fn new(task: Task) -> Statement {
-        Statement { task, run: None, before: None, deadline: None, touches_session: false, nowait: false }
+        Statement { task, run: None, has_begun: false, deadline: None, touches_session: false, nowait: false }
     }
 
     /// The action that runs a parsed statement.
@@ -128,10 +128,7 @@ impl Statement {
             }
             Task::Prepare(prepare) => return Ok(Some(Turn::Done(prepare.run(env)))),
         };
-        let is_first = self.before.is_none();
-        if let Some(before) = &self.before {
-            env.vars.restore(before);
-        }
+        let is_first = !self.has_begun;
         let compiled = parsed.compiled(env);
         env.vars.is_long |= compiled.as_ref().is_ok_and(|compiled| compiled.needs.long);
         if env.vars.is_long && !env.ctx.may_block {
@@ -144,13 +141,11 @@ impl Statement {
             return Err(Error::NotPrimary { why: why.clone() }.into());
         }
         self.nowait = compiled.needs.nowait;
-        if self.before.is_none() && env.vars.locals.program.is_none() || compiled.needs.skips {
-            env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, self.before.is_some());
+        if is_first && env.vars.locals.program.is_none() || compiled.needs.skips {
+            env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, !is_first);
         }
         self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
-        self.before.get_or_insert_with(|| {
-            env.vars.save(compiled.needs.session || env.vars.locals.program.is_some())
-        });
+        self.has_begun = true;
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
@@ -184,17 +179,19 @@ pub(crate) fn start(parsed: Arc<Parsed>, vars: &mut Vars, ctx: &Context<'_>) -> 
         .has_no_from()
         .then(|| without_tables(vars, ctx, |env| parsed.without_tables(env, Asks::Gathered(None))));
     if alone.as_ref().is_some_and(Result::is_err) && vars.is_long && !ctx.may_block {
-        vars.warnings.clear();
+        vars.state.warnings.clear();
         return Ok(Action::Aside(Work::Sql(Box::new(Statement::new(Task::Rows(parsed))))));
     }
     let alone = alone.transpose()?.flatten();
-    vars.warnings.clear();
+    if !parsed.syntax.is_program_step() {
+        vars.state.warnings.clear();
+    }
     Ok(match alone {
         Some((_, Asks::Gathered(Some(ask)))) => {
             Action::Aside(Work::Named(Box::new(Named::new(ask, Asking(parsed)))))
         }
         Some((compiled, _)) => Action::Answer(at_once(parsed, compiled, vars, ctx)?),
-        None if matches!(parsed.syntax.what, What::Call(..)) => {
+        None if matches!(parsed.syntax.what, What::Call(..)) && vars.locals.program.is_none() => {
             Action::Script(Control::Call(Box::new(Interpreter::of_call(parsed, vars))))
         }
         None => Statement::action(parsed),

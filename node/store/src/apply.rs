@@ -337,10 +337,16 @@ impl Store {
             RowChange::Insert(row) => Body::Row(row),
             RowChange::Delete { .. } => Body::Tombstone { purged: Seqno::ZERO },
             RowChange::Update { cells, .. } => {
+                let changes_id = cells.iter().any(|(at, _)| info.def.auto_increment == Some(*at));
                 let now = entry.and_then(|entry| info.row(entry.newest));
                 let cells = cells.iter().map(|(at, cell)| (*at, cell.as_ref()));
                 patched = now.and_then(|now| row::patch(&now, cells));
-                Body::Row(patched.as_deref().expect("the update was certified against this row"))
+                let row = patched.as_deref().expect("the update was certified against this row");
+                if changes_id && let Some(used) = used_id(&info, key, row) {
+                    // The replicated marks stay as they are, so the verdicts of old logs do too.
+                    table.known.lift(class_of(used), used);
+                }
+                Body::Row(row)
             }
         };
         let version = Version { seqno, body };

@@ -97,7 +97,8 @@ impl Shape {
 /// The result of an addition that was applied.
 pub fn added(found: u64, changed: u64, vars: &mut Vars) -> StepResult {
     let done = updated(found, changed, 0, vars);
-    vars.row_count = done.affected as i64;
+    vars.state.warnings.clear();
+    vars.state.row_count = done.affected as i64;
     StepResult::Done(done)
 }
 

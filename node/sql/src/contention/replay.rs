@@ -8,7 +8,10 @@
 //! all its answers are recorded, and none of them contained rows or generated ids.
 
 use crate::session::action::{Action, Work};
+use crate::session::state::SavedState;
+use crate::session::temporary::Temporary;
 use crate::session::vars::Vars;
+use crate::session::work::Working;
 use crate::session::{Context, Flow, Job, Session};
 use crate::statement::Statement;
 use crate::statement::compiled::Parsed;
@@ -36,6 +39,8 @@ pub(crate) struct StatementLog {
 struct Part {
     query: Arc<Parsed>,
     params: Vec<Datum<'static>>,
+    /// The state in which the statement found the session.
+    before: SavedState,
     answer: Answer,
 }
 
@@ -59,7 +64,11 @@ pub(crate) struct Replay {
     then: Option<Action>,
     /// Number of results that the request had before the replay.
     results: usize,
-    row_count: i64,
+    /// The session's state and the parameters of the statement that commits.
+    at_commit: SavedState,
+    params: Vec<Datum<'static>>,
+    /// The session's temporary tables. No recorded statement has used one, and a newer one must not hide its table.
+    temporary: Temporary,
 }
 
 impl StatementLog {
@@ -78,20 +87,20 @@ impl StatementLog {
 }
 
 impl Session {
-    /// Records a completed statement of the open transaction. `before` is the index of the statement's first
-    /// result.
-    pub(crate) fn log_statement(&mut self, job: &Job, work: &Work, before: usize) {
+    /// Records a completed statement of the open transaction.
+    pub(crate) fn log_statement(&mut self, job: &Job, working: &Working) {
         if self.txn.is_none() || self.log.lost {
             return;
         }
         let generated =
             |answer: &Answer| matches!(answer.done.insert_id, id if id != 0 && id == answer.last_insert_id);
-        let answer = answer(job, before, &self.vars).filter(|answer| !generated(answer));
-        let query = if let Work::Sql(statement) = work { statement.replayable() } else { None };
+        let answer = answer(job, working.results_before, &self.vars).filter(|answer| !generated(answer));
+        let query = if let Work::Sql(statement) = &working.work { statement.replayable() } else { None };
         match (query, answer) {
             (Some(query), Some(answer)) => {
                 let params = std::mem::take(&mut self.vars.params);
-                self.log.push(Part { query, params, answer }, job.text_bytes());
+                self.log
+                    .push(Part { query, params, before: working.before.clone(), answer }, job.text_bytes());
             }
             _ => self.log.forget(),
         }
@@ -122,7 +131,9 @@ impl Session {
             tries_left: REPLAYS_MAX,
             then,
             results: job.results.len(),
-            row_count: self.vars.row_count,
+            at_commit: self.vars.save(),
+            temporary: std::mem::take(&mut self.vars.temporary),
+            params: std::mem::take(&mut self.vars.params),
         }));
         Flow::Continue
     }
@@ -135,24 +146,31 @@ impl Session {
             let same = answer(job, results, &self.vars) == Some(before);
             job.results.truncate(results);
             if !same && !zoo::on(Bug::ReplayBlind) {
-                let replay = job.replay.take().expect("it was there a moment ago");
+                let replay = self.end_replay(job);
                 self.txn = None;
                 return Flow::Fail(replay.lost);
             }
         }
         let replay = job.replay.as_mut().expect("a replay is under way");
         let Some(part) = replay.parts.get(replay.at) else {
-            let replay = job.replay.take().expect("it was there a moment ago");
-            self.vars.row_count = replay.row_count;
-            self.vars.warnings.clear();
+            let replay = self.end_replay(job);
             self.replays += 1;
             return self.commit(job, store, ctx, replay.then);
         };
         replay.at += 1;
         self.vars.params = part.params.clone();
-        self.vars.warnings.clear();
+        self.vars.restore(&part.before);
         let action = Statement::action(Arc::clone(&part.query));
         self.act(job, action, store, ctx)
+    }
+
+    /// Returns the session to the statement that commits.
+    fn end_replay(&mut self, job: &mut Job) -> Box<Replay> {
+        let mut replay = job.replay.take().expect("a replay is under way");
+        self.vars.restore(&replay.at_commit);
+        self.vars.params = std::mem::take(&mut replay.params);
+        self.vars.temporary = std::mem::take(&mut replay.temporary);
+        replay
     }
 
     /// Handles a statement that failed during a replay. After another conflict, the replay restarts. `Err` is the
@@ -171,7 +189,7 @@ impl Session {
             self.open(isolation);
             return Ok(());
         }
-        let replay = job.replay.take().expect("it was there a moment ago");
+        let replay = self.end_replay(job);
         self.txn = None;
         Err(match error {
             Error::Internal { .. } => error,
@@ -187,7 +205,7 @@ fn answer(job: &Job, before: usize, vars: &Vars) -> Option<Answer> {
         [StepResult::Done(done)] => Some(Answer {
             done: done.clone(),
             warnings: vars.warnings(),
-            last_insert_id: vars.last_insert_id,
+            last_insert_id: vars.state.last_insert_id,
         }),
         _ => None,
     }

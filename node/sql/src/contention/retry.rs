@@ -47,6 +47,8 @@ impl Session {
         if let (Error::TooLarge { .. }, Some(txn)) = (&error, working.own.as_ref().or(self.txn.as_ref())) {
             watch::if_large(txn, Some(job.text()), &mut self.vars);
         }
+        self.vars.restore(&working.before);
+
         let lost = matches!(
             error,
             Error::Conflict { .. } | Error::TooOld { .. } | Error::SchemaChanged { .. } | Error::Deadlock
@@ -91,6 +93,7 @@ impl Session {
 
     /// Restarts a statement. A statement that runs in its own transaction gets a new transaction.
     pub(crate) fn again(&mut self, job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor) -> Flow {
+        self.vars.restore(&working.before);
         job.results.truncate(working.results_before);
         working.own = working.own.map(|own| Txn::new(own.isolation()));
         working.work.restart();

@@ -51,6 +51,7 @@ impl Session {
                     tables: tables.map(str::to_owned).collect(),
                     wait: patience(&self.vars),
                 };
+                self.vars.restore(&working.before);
                 job.results.truncate(working.results_before);
                 // Its row locks would only hold others up while it waits.
                 (job.starving, self.has_ended) = (Starving::Locking(working), true);

@@ -12,6 +12,8 @@ use crate::session::named::{READ_LOCK, has_read_lock};
 use crate::session::temporary::{Define, Defining};
 use crate::session::vars::Vars;
 use crate::users::access::may_define;
+use plait_store::Error;
+use std::collections::BTreeMap;
 
 fn defining(what: Define) -> Action {
     Action::Aside(Work::Temporary(Box::new(Defining::new(what))))
@@ -22,11 +24,7 @@ pub fn define(definition: Definition, vars: &mut Vars) -> Actions {
     vars.excused = false;
     let alter = Box::new(Alter(definition));
     let Definition::CreateTable(table) = &alter.0 else {
-        let own =
-            matches!(alter.0, Definition::AlterTable(_) | Definition::Truncate(_) | Definition::Optimize(_));
-        let name = alter.table().filter(|_| own).map(|table| vars.table(table)).transpose()?;
-        let temporary = name.is_some_and(|name| vars.temporary.table(&name).is_some());
-        return Ok(vec![if temporary {
+        return Ok(vec![if is_for_temporary(&alter, vars)? {
             Action::AfterCommit(Box::new(defining(Define::Alter(alter))))
         } else {
             Action::Alter(alter)
@@ -47,6 +45,37 @@ pub fn define(definition: Definition, vars: &mut Vars) -> Actions {
     };
     let fill = Control::Fill { insert, undo: Box::new(undo), commits: !temporary };
     Ok(vec![Action::Script(Control::Quietly(Box::new(create))), Action::Script(fill)])
+}
+
+/// Returns whether a definition changes temporary tables. They hide other tables of the same names.
+fn is_for_temporary(alter: &Alter, vars: &Vars) -> Result<bool, Error> {
+    let table = match &alter.0 {
+        Definition::AlterTable(alter) => &alter.table,
+        Definition::Truncate(table) | Definition::Optimize(table) => table,
+        Definition::Rename(pairs) => return renames_temporary(pairs, vars),
+        _ => return Ok(false),
+    };
+    Ok(vars.temporary.table(&vars.table(table)?).is_some())
+}
+
+/// Refuses a list with both kinds of tables, because two stores can't change atomically.
+fn renames_temporary(pairs: &[(TableRef, TableRef)], vars: &Vars) -> Result<bool, Error> {
+    // For each name that an earlier pair has changed: true if a temporary table has it now.
+    let mut changed = BTreeMap::new();
+    let mut count = 0;
+    for (old, new) in pairs {
+        let old = vars.table(old)?;
+        if changed.get(&old).copied().unwrap_or_else(|| vars.temporary.table(&old).is_some()) {
+            changed.insert(old, false);
+            changed.insert(vars.table(new)?, true);
+            count += 1;
+        }
+    }
+
+    if count > 0 && count < pairs.len() {
+        return crate::bind::unsupported("RENAME TABLE of temporary and other tables in one statement");
+    }
+    Ok(count > 0)
 }
 
 /// Plans the rebuilds of OPTIMIZE TABLE. They have no results.
@@ -79,7 +108,16 @@ pub fn drop_tables(names: Vec<String>, if_exists: bool, only_temporary: bool, va
         }
         return Ok(vec![defining(Define::Drop(temporary))]);
     }
-    let own = (!temporary.is_empty())
-        .then(|| Action::Script(Control::Quietly(Box::new(defining(Define::Drop(temporary))))));
-    Ok(own.into_iter().chain([Action::Drop(Drops::new(others, if_exists, !vars.foreign_checks()))]).collect())
+
+    let drops = Drops::new(others, if_exists, !vars.foreign_checks());
+    if temporary.is_empty() {
+        return Ok(vec![Action::Drop(drops)]);
+    }
+
+    // If the implicit commit is refused, the temporary tables stay.
+    let own = Action::AfterCommit(Box::new(defining(Define::Drop(temporary))));
+    Ok(vec![
+        Action::Script(Control::Quietly(Box::new(own))),
+        Action::Drop(Drops { has_dropped: true, ..drops }),
+    ])
 }

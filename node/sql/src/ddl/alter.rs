@@ -19,6 +19,8 @@ pub struct Alter(pub Definition);
 pub struct Planner<'a> {
     pub txn: &'a mut Txn,
     pub store: &'a Store,
+    /// The cluster's store. It differs from `store` for a temporary table, whose store knows no databases.
+    pub databases: &'a Store,
     pub vars: &'a mut Vars,
     pub ctx: &'a Context<'a>,
 }
@@ -29,18 +31,20 @@ impl Alter {
         &self,
         txn: &mut Txn,
         store: &Store,
+        databases: &Store,
         vars: &mut Vars,
         ctx: &Context<'_>,
     ) -> Result<Option<Op>, Error> {
-        if vars.system.read_only {
+        if vars.state.system.read_only {
             return Err(crate::ddl::read_only());
         }
         // A statement that is planned again makes its notes again.
-        vars.warnings.clear();
+        vars.state.warnings.clear();
         txn.read_catalogue(store);
         // A bug in planning must end only this statement and its session, not the node.
-        let planned =
-            catch_unwind(AssertUnwindSafe(|| self.operation(&mut Planner { txn, store, vars, ctx })));
+        let planned = catch_unwind(AssertUnwindSafe(|| {
+            self.operation(&mut Planner { txn, store, databases, vars, ctx })
+        }));
         let op = planned.unwrap_or_else(|panic| Err(crate::script::panicked(&*panic)))?;
         admit_growth(vars.held.budget(), || op.as_ref().is_some_and(|op| store.grows_catalogue(op)))?;
         let def = match &op {
@@ -91,8 +95,8 @@ impl Alter {
                 vars.database = None
             }
             (_, Some(selected)) if of_database => {
-                vars.system.database =
-                    database::collation(store, vars, &selected).unwrap_or(vars.system.database);
+                vars.state.system_mut().database =
+                    database::collation(store, vars, &selected).unwrap_or(vars.state.system.database);
             }
             _ => {}
         }
@@ -150,7 +154,7 @@ impl Planner<'_> {
     /// The stored name for a new table. Fails if its database does not exist.
     pub fn new_name(&self, table: &TableRef) -> Result<String, Error> {
         let stored = self.vars.table(table)?;
-        database::existing(self.store, self.vars, self.vars.split(&stored).0).map(|_| stored)
+        database::existing(self.databases, self.vars, self.vars.split(&stored).0).map(|_| stored)
     }
 
     /// Adds the session's settings that apply to one operation.

@@ -215,7 +215,7 @@ impl Altered<'_> {
     }
 
     fn convert(&mut self, declared: Declared, it: &Planner<'_>) -> Result<(), Error> {
-        let outer = database::existing(it.store, it.vars, it.vars.split(&self.old.name).0)?;
+        let outer = database::existing(it.databases, it.vars, it.vars.split(&self.old.name).0)?;
         let collation = it.vars.defaults().resolve(declared, outer)?;
         self.draft.def.collation = collation;
         self.draft.def.columns.iter_mut().for_each(|column| collate(column, collation));

@@ -38,7 +38,16 @@ pub fn create(it: &mut Planner<'_>, made: &CreateTrigger) -> Result<Option<Op>, 
     if made.table.database.as_ref().is_some_and(|other| *other != database) {
         return Err(refuse(1435, "HY000", "Trigger in wrong schema"));
     }
-    let info = it.base_table(&TableRef::new(Some(database.clone()), made.table.name.clone()))?;
+
+    let table = TableRef::new(Some(database.clone()), made.table.name.clone());
+    if it.vars.temporary.table(&it.vars.table(&table)?).is_some() {
+        return Err(refuse(
+            1361,
+            "HY000",
+            format!("Trigger's '{}' is a temporary table, which can't have triggers", table.name),
+        ));
+    }
+    let info = it.base_table(&table)?;
     let mut triggers = info.def.triggers.clone();
     match find(it.txn, it.store, it.vars, &made.name)? {
         None => {}

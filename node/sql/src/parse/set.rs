@@ -7,6 +7,10 @@ use plait_store::Error;
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
 
+/// In this spelling, these variables apply only to the next transaction. [`Setting::System`] keeps their `@@`.
+const OF_NEXT_TRANSACTION: [&str; 4] =
+    ["@@transaction_isolation", "@@transaction_read_only", "@@tx_isolation", "@@tx_read_only"];
+
 /// One item of a SET statement.
 #[derive(Debug, Clone)]
 pub enum Setting {
@@ -100,7 +104,10 @@ pub fn setting(p: &mut Parser<'_>) -> Result<Setting, Error> {
     if p.eat("TRANSACTION") {
         return transaction_modes(p, session);
     }
-    let mut name = p.name()?.trim_start_matches("@@").to_owned();
+    let mut name = p.name()?;
+    if session || !OF_NEXT_TRANSACTION.iter().any(|it| it.eq_ignore_ascii_case(&name)) {
+        name = name.trim_start_matches("@@").to_owned();
+    }
     if p.eat_sign('.') {
         name = format!("{name}.{}", p.name()?);
     }

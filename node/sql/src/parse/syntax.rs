@@ -118,6 +118,16 @@ impl Syntax {
         Syntax { what, texts: Vec::new(), assigns: true, asks: false, lists: Vec::new() }
     }
 
+    /// Returns whether this only evaluates an expression for a stored program, as IF, RETURN or the SET of a local variable do.
+    pub fn is_program_step(&self) -> bool {
+        matches!(&self.what, What::Values(_, Receiver::Variables(into)) if matches!(into[..], [Variable::Local(_)]))
+    }
+
+    /// Returns whether the statement sets `ROW_COUNT()` when it has run. CALL sets it when its procedure returns.
+    pub fn sets_row_count(&self) -> bool {
+        !self.is_program_step() && !matches!(self.what, What::Call(..) | What::Select(_, Receiver::Cursor(_)))
+    }
+
     /// Returns whether the statement has the form of a query without FROM.
     pub fn has_no_from(&self) -> bool {
         match &self.what {

@@ -50,6 +50,8 @@ pub struct Activation {
     /// The handlers that are running, each with the place of the failure and its error.
     handling: Vec<(usize, usize, Error)>,
     pub(super) returned: bool,
+    /// True once one of its statements has set `ROW_COUNT()`.
+    has_row_count: bool,
 }
 
 /// The programs that have called each other, the latest last.
@@ -105,6 +107,7 @@ impl Activation {
             outs: Vec::new(),
             handling: Vec::new(),
             returned: false,
+            has_row_count: false,
         }
     }
 
@@ -181,10 +184,16 @@ impl Activation {
             }
             Instruction::Set(setting, value) => {
                 let value = value.map(|at| Datum::of(&self.locals.values[at]).into_owned());
+                vars.state.warnings.clear();
                 self.exchange(vars);
                 let applied = settings::apply(setting, value, vars);
                 self.exchange(vars);
                 applied?;
+
+                vars.state.row_count = 0;
+                if self.handle_warnings(vars) {
+                    return Ok(());
+                }
             }
             Instruction::Cursor { number, open, close } => match (&mut self.locals.cursors[*number], open) {
                 (None, true) => return refuse(1326, "24000", "Cursor is not open"),
@@ -196,7 +205,11 @@ impl Activation {
             Instruction::NoCase => return refuse(1339, "20000", "Case not found for CASE statement"),
             Instruction::Return => (next, self.returned) = (self.program.code.len(), true),
             Instruction::Handled => {
-                let (handler, failed, _) = self.handling.pop().expect("a handler was running");
+                let (handler, failed, error) = self.handling.pop().expect("a handler was running");
+                if vars.state.warnings.iter().any(|warning| warning.code == error.code().0) {
+                    vars.state.warnings.clear();
+                }
+
                 let handler = &self.program.handlers[handler];
                 next = match &self.program.code[failed] {
                     _ if handler.exits => handler.covers.end,
@@ -250,6 +263,16 @@ impl Activation {
         let code = if let Value::Int(code) = self.locals.values[code] { code as u16 } else { number };
         let message = if let Value::Text(text) = &self.locals.values[text] { text.clone() } else { message };
         Ok(Error::Sql { code, state, message })
+    }
+
+    /// Goes to the handler for a warning that the current instruction has raised. Returns false if there is none.
+    fn handle_warnings(&mut self, vars: &mut Vars) -> bool {
+        let condition = |warning: &Warning| {
+            let (code, message) = (warning.code, warning.message.clone());
+            Error::Sql { code, state: if code == 1329 { "02000" } else { "01000" }, message }
+        };
+        let are_new = std::mem::take(&mut vars.state.warnings.are_new);
+        are_new && vars.state.warnings.iter().any(|warning| self.handle(&condition(warning)))
     }
 
     /// Goes to the handler for a condition of the current instruction. Returns false if there is none.
@@ -327,21 +350,7 @@ impl Interpreter {
                 Some(Instruction::Command(text)) => return Ok(Next::Command(text.clone())),
                 Some(instruction) => top.step(instruction, vars),
                 None if self.stack.len() == 1 => return Ok(Next::End),
-                None => {
-                    let Activation { locals, outs, program, .. } =
-                        self.stack.pop().expect("there are several");
-                    for (at, _) in outs.iter().filter(|(_, variable)| *variable == Variable::Parameter) {
-                        let head = ColumnHead {
-                            table: OUT_PARAMETERS.into(),
-                            ..ColumnHead::of(&program.locals[*at])
-                        };
-                        self.parameters
-                            .push((ColumnHead { not_null: false, ..head }, locals.values[*at].clone()));
-                    }
-                    let typed = |at: usize| (locals.values[at].clone(), program.locals[at].kind);
-                    let values = outs.into_iter().map(|(at, variable)| (variable, typed(at)));
-                    self.top().deliver(values, vars).map(|()| self.top().at += 1)
-                }
+                None => self.return_to_caller(vars),
             };
             if let Err(error) = stepped {
                 self.failed(error, vars)?;
@@ -349,17 +358,42 @@ impl Interpreter {
         }
     }
 
+    /// Ends a procedure, and with it the CALL.
+    fn return_to_caller(&mut self, vars: &mut Vars) -> Result<(), Error> {
+        let Activation { locals, outs, program, has_row_count, .. } =
+            self.stack.pop().expect("there are several");
+        for (at, _) in outs.iter().filter(|(_, variable)| *variable == Variable::Parameter) {
+            let head = ColumnHead { table: OUT_PARAMETERS.into(), ..ColumnHead::of(&program.locals[*at]) };
+            self.parameters.push((ColumnHead { not_null: false, ..head }, locals.values[*at].clone()));
+        }
+        let typed = |at: usize| (locals.values[at].clone(), program.locals[at].kind);
+        let values = outs.into_iter().map(|(at, variable)| (variable, typed(at)));
+        let caller = self.top();
+        caller.deliver(values, vars)?;
+
+        vars.state.row_count = if has_row_count { vars.state.row_count.max(0) } else { 0 };
+        caller.has_row_count = true;
+
+        // The warnings that the procedure has left are those of the CALL.
+        vars.state.warnings.are_new = true;
+        if !caller.handle_warnings(vars) {
+            caller.at += 1;
+        }
+        Ok(())
+    }
+
     /// Goes on after the statement has succeeded.
-    pub fn succeeded(&mut self, vars: &Vars) {
+    pub fn succeeded(&mut self, vars: &mut Vars) {
         let top = self.top();
         if let Some(called) = top.locals.called.take() {
+            vars.state.warnings.are_new = false;
             return self.stack.push(*called);
         }
-        let condition = |warning: &Warning| {
-            let (code, message) = (warning.code, warning.message.clone());
-            Error::Sql { code, state: if code == 1329 { "02000" } else { "01000" }, message }
+        top.has_row_count |= match &top.program.code[top.at] {
+            Instruction::Run(statement) => statement.syntax.sets_row_count(),
+            other => matches!(other, Instruction::Command(_)),
         };
-        if vars.warnings.iter().any(|warning| top.handle(&condition(warning))) {
+        if top.handle_warnings(vars) {
             return;
         }
         top.at = match &top.program.code[top.at] {
@@ -372,20 +406,25 @@ impl Interpreter {
 
     /// Goes on after a failure, if a handler takes it. Otherwise returns the error.
     pub fn failed(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+        let top = self.top();
+        let (code, state) = error.code();
+        let is_warning =
+            state.starts_with("01") && matches!(top.program.code[top.at], Instruction::Signal { .. });
+        if is_warning {
+            vars.state.warnings = vec![Warning { level: "Warning", code, message: error.to_string() }].into();
+            vars.state.row_count = 0;
+        } else {
+            vars.failed(&error);
+        }
+        vars.state.warnings.are_new = false;
+
         loop {
             let top = self.top();
             if top.handle(&error) {
                 return Ok(());
             }
-            if error.code().1.starts_with("01")
-                && matches!(top.program.code[top.at], Instruction::Signal { .. })
-            {
+            if is_warning {
                 top.at += 1;
-                vars.warnings.push(Warning {
-                    level: "Warning",
-                    code: error.code().0,
-                    message: error.to_string(),
-                });
                 return Ok(());
             }
             if self.stack.len() == 1 {

@@ -8,6 +8,7 @@ use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
 use crate::program::{Activation, Interpreter, Next, Program};
 use crate::session::env::{Env, Place};
+use crate::session::state::Warnings;
 use crate::statement::compiled::Parsed;
 use crate::statement::run::{Ended, Run};
 use plait_store::{Datum, Error, StepResult, Value};
@@ -20,21 +21,24 @@ pub struct Nested {
     statement: Option<Arc<Parsed>>,
     run: Option<Run>,
     before: Option<Place>,
-    /// The session's `LAST_INSERT_ID()`, which a trigger or function changes only for itself.
+    /// The session's `LAST_INSERT_ID()`, `FOUND_ROWS()` and warnings, which a trigger or function changes only for itself.
     last_insert_id: i64,
+    found_rows: u64,
+    warnings: Warnings,
 }
 
 impl Nested {
     fn new(program: &Arc<Program>, activation: Activation, cx: &Cx<'_, '_>) -> Nested {
-        let (interpreter, last_insert_id) =
-            (Interpreter { stack: vec![activation], parameters: Vec::new() }, cx.env.vars.last_insert_id);
+        let state = &cx.env.vars.state;
         Nested {
-            interpreter,
+            interpreter: Interpreter { stack: vec![activation], parameters: Vec::new() },
             program: Arc::clone(program),
             statement: None,
             run: None,
             before: None,
-            last_insert_id,
+            last_insert_id: state.last_insert_id,
+            found_rows: state.found_rows,
+            warnings: state.warnings.clone(),
         }
     }
 
@@ -80,7 +84,9 @@ impl Nested {
     pub fn resume(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
         let ended = self.statements(env);
         if !matches!(ended, Err(Stop::Pause)) {
-            env.vars.last_insert_id = self.last_insert_id;
+            env.vars.state.last_insert_id = self.last_insert_id;
+            env.vars.state.found_rows = self.found_rows;
+            env.vars.state.warnings = std::mem::take(&mut self.warnings);
         }
         ended
     }

@@ -7,8 +7,10 @@ use crate::request::Client;
 use crate::script::Control;
 use crate::session::env::Env;
 use crate::session::named::Named;
+use crate::session::state::SessionState;
 use crate::session::steps::Steps;
 use crate::session::temporary::Defining;
+use crate::session::transaction::Begin;
 use crate::session::vars::Vars;
 use crate::show::Show;
 use crate::statement::Statement;
@@ -18,9 +20,8 @@ use std::collections::VecDeque;
 
 /// One action of a request.
 pub(crate) enum Action {
-    /// Begins a transaction. `None` selects the session's isolation level. As in MySQL, an open transaction is
-    /// committed first.
-    Begin(Option<Isolation>),
+    /// Begins a transaction. As in MySQL, an open transaction is committed first.
+    Begin(Begin),
     Commit,
     Rollback,
     /// Reads and writes in the open transaction, or in a transaction of its own if none is open.
@@ -38,6 +39,11 @@ pub(crate) enum Action {
     Attach(Box<Client>),
     /// Commits the open transaction, and then does this action.
     AfterCommit(Box<Action>),
+    /// Puts a SET statement into effect. `global_slow_us` is `None` if the statement leaves that setting alone.
+    Set {
+        state: SessionState,
+        global_slow_us: Option<Option<u64>>,
+    },
     /// Selects a database.
     Use(String),
     /// An answer that needs no table.
@@ -66,13 +72,15 @@ pub(crate) struct Drops {
     pub(crate) unchecked: bool,
     /// True if the statement drops views instead of tables.
     pub(crate) view: bool,
+    /// True once the statement has dropped a table.
+    pub(crate) has_dropped: bool,
 }
 
 impl Drops {
     pub fn new(names: impl IntoIterator<Item = String>, if_exists: bool, unchecked: bool) -> Drops {
         let names: VecDeque<String> = names.into_iter().collect();
         let along = Vec::from(names.clone());
-        Drops { names, if_exists, along, missing: Vec::new(), unchecked, view: false }
+        Drops { names, if_exists, along, missing: Vec::new(), unchecked, view: false, has_dropped: false }
     }
 }
 

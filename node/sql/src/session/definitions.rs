@@ -19,7 +19,7 @@ impl Session {
         let mut txn = Txn::new(Isolation::ReadCommitted);
         let planned = txn
             .statement(store, &ctx.may_read, &ctx.may_go_on)
-            .and_then(|()| alter.planned(&mut txn, store, &mut self.vars, ctx));
+            .and_then(|()| alter.planned(&mut txn, store, store, &mut self.vars, ctx));
         job.rest_on(txn.depends_on());
         match planned {
             Err(error) => job.fail_or_await_lease(error, Action::Alter(alter), ctx),

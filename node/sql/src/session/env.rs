@@ -89,10 +89,12 @@ impl Env<'_> {
 
     /// Looks up a table by its name in the store. A temporary table hides any other.
     pub fn table(&mut self, name: &str) -> Result<Table, Error> {
-        match self.vars.temporary.table(name) {
-            Some(table) => Ok(table),
-            None => Ok(Table { info: self.txn.table(self.store, name)?, temporary: false }),
-        }
+        let table = match self.vars.temporary.table(name) {
+            Some(table) => table,
+            None => Table { info: self.txn.table(self.store, name)?, temporary: false },
+        };
+        self.vars.has_used_table = true;
+        Ok(table)
     }
 
     /// The transaction and the store in which a table is read and written, and the budget.

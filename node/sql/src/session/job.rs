@@ -7,7 +7,7 @@ use crate::local::Local;
 use crate::request::PART_RESULTS;
 use crate::script::Script;
 use crate::session::Context;
-use crate::session::action::{Action, Drops};
+use crate::session::action::{Action, Drops, Work};
 use crate::session::sending::{PIECE_BYTES, Sending};
 use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
@@ -23,6 +23,8 @@ pub(crate) struct Job {
     pub(super) settled_results: usize,
     /// True if the current statement has committed the writes of the open transaction.
     pub(super) has_committed_transaction: bool,
+    /// True if a part of the client's statement can't be undone any more, such as a commit in a procedure.
+    pub(super) is_partly_done: bool,
     pub(crate) seqno: Option<Seqno>,
     pub(crate) depends_on: Seqno,
     pub(crate) phase: Phase,
@@ -87,6 +89,7 @@ impl Job {
             results: Vec::new(),
             settled_results: 0,
             has_committed_transaction: false,
+            is_partly_done: false,
             lacks_memory_since: None,
             seqno: None,
             depends_on: Seqno::ZERO,
@@ -201,14 +204,35 @@ impl Job {
             return error;
         }
 
-        // As in MySQL, a time-out concerns only its statement.
-        let code = if error.code().0 == 1205 { 1205 } else { 1105 };
-        let text = error.to_string();
-        let cause = text.rsplit_once("; ").map_or(&text[..], |(cause, _advice)| cause);
-        let message = format!(
-            "the transaction is committed, but this statement has failed after that: {cause}; repeat only the statement"
-        );
-        Error::Sql { code, state: "HY000", message }
+        failed_after("the transaction is committed", &error, "repeat only the statement")
+    }
+
+    /// Replaces an error that asks for a retry, if that would do a part of the statement twice.
+    pub(super) fn after_partial_effect(&self, error: Error) -> Error {
+        if !self.is_partly_done {
+            return error;
+        }
+        failed_after("a part of the work is committed", &error, "check what is missing before you repeat it")
+    }
+
+    pub(super) fn is_calling(&self) -> bool {
+        matches!(&self.plan, Plan::Sql(script) if script.is_calling())
+    }
+
+    /// Returns whether the verdict that has just come commits rows or a definition for a procedure.
+    pub(super) fn has_call_committed(&self) -> bool {
+        let is_applied = matches!(self.verdict, Some(Ok(Verdict::Done { .. })));
+        if !is_applied || !self.is_calling() || self.preparation().is_some() {
+            return false;
+        }
+
+        match &self.phase {
+            Phase::Commit { txn, .. } => txn.has_writes(),
+            Phase::Work(working) if matches!(working.waits_for, WaitsFor::Commit) => {
+                matches!(working.work, Work::Sql(_)) && working.own.as_ref().is_some_and(Txn::has_writes)
+            }
+            _ => true,
+        }
     }
 
     pub(super) fn rest_on(&mut self, seqno: Seqno) {
@@ -231,4 +255,14 @@ impl Job {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The error for a statement that has had an `effect` before it was refused.
+fn failed_after(effect: &str, error: &Error, advice: &str) -> Error {
+    // As in MySQL, a time-out concerns only its statement.
+    let code = if error.code().0 == 1205 { 1205 } else { 1105 };
+    let text = error.to_string();
+    let cause = text.rsplit_once("; ").map_or(&text[..], |(cause, _advice)| cause);
+    let message = format!("{effect}, but this statement has failed after that: {cause}; {advice}");
+    Error::Sql { code, state: "HY000", message }
 }

@@ -12,7 +12,7 @@ use crate::session::Context;
 use crate::session::action::Action;
 use crate::session::env::without_tables;
 use crate::session::named::{READ_LOCK, has_read_lock};
-use crate::session::system::isolation_named;
+use crate::session::transaction::{Begin, Characteristics};
 use crate::session::vars::Vars;
 use crate::statement::Statement;
 use crate::statement::compiled::Parsed;
@@ -25,20 +25,17 @@ use std::sync::Arc;
 pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
     let is = |word: &str| sql.eq_ignore_ascii_case(word);
     let action = match sql.len() {
-        5 if is("BEGIN") => Action::Begin(None),
-        17 if is("START TRANSACTION") => Action::Begin(None),
+        5 if is("BEGIN") => Action::Begin(Begin::of(vars)),
+        17 if is("START TRANSACTION") => Action::Begin(Begin::of(vars)),
         6 if is("COMMIT") => Action::Commit,
         8 if is("ROLLBACK") => Action::Rollback,
         _ => return None,
     };
-    if matches!(action, Action::Begin(_)) {
-        // The locks of tables must be released first, which is an action of its own.
-        if vars.locks.has_tables() {
-            return None;
-        }
-        vars.locked = false;
+    // The locks of tables must be released first, which is an action of its own.
+    if matches!(action, Action::Begin(_)) && vars.locks.has_tables() {
+        return None;
     }
-    vars.warnings.clear();
+    vars.state.warnings.clear();
     Some(action)
 }
 
@@ -49,28 +46,29 @@ pub(crate) fn lock_tables(
     vars: &mut Vars,
     ctx: &Context<'_>,
 ) -> Result<Vec<Action>, Error> {
-    vars.warnings.clear();
+    vars.state.warnings.clear();
     let writes = tokens.count("WRITE") > 0;
     if writes && vars.locks.has(READ_LOCK) {
         return Err(has_read_lock());
     }
     let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
     if !writes {
-        vars.read_only = false;
-        actions.extend([Action::Begin(Some(Isolation::RepeatableRead)), Statement::snapshot()]);
+        let characteristics = Characteristics { isolation: Some(Isolation::RepeatableRead), read_only: None };
+        let begin = Begin { characteristics, needs_snapshot: true, is_table_lock: true };
+        actions.extend([Action::Begin(begin), Statement::snapshot()]);
     } else if ctx.galera {
         vars.note(1235, "LOCK TABLES … WRITE locks nothing with galera_compat".into());
         actions.push(Action::Commit);
     } else {
         actions.push(table_locks::lock(tokens, vars)?);
     }
-    vars.locked = !writes;
+    vars.locked &= !writes;
     Ok(actions)
 }
 
 /// `UNLOCK TABLES`: ends the open transaction, but only if the session has locked tables.
 pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
-    vars.warnings.clear();
+    vars.state.warnings.clear();
     let commit = std::mem::take(&mut vars.locked).then_some(Action::Commit);
     if vars.locks.has(READ_LOCK) {
         let release = table_locks::read_unlock();
@@ -80,15 +78,15 @@ pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
 }
 
 /// Plans a statement that begins or ends a transaction, or a part of one.
-pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
+pub(crate) fn transaction(what: Transaction, vars: &Vars) -> Vec<Action> {
     match what {
         Transaction::Begin { read_only, snapshot } => {
-            vars.next_read_only = read_only.or(vars.next_read_only);
-            vars.locked = false;
+            let mut begin = Begin { needs_snapshot: snapshot, ..Begin::of(vars) };
+            begin.characteristics.read_only = read_only.or(begin.characteristics.read_only);
             let unlock = table_locks::unlock(vars, false);
             unlock
                 .into_iter()
-                .chain([Action::Begin(None)])
+                .chain([Action::Begin(begin)])
                 .chain(snapshot.then(Statement::snapshot))
                 .collect()
         }
@@ -98,26 +96,25 @@ pub(crate) fn transaction(what: Transaction, vars: &mut Vars) -> Vec<Action> {
     }
 }
 
-/// Runs a SET statement. If one item is refused, none has an effect.
+/// Runs a SET statement. If one item or the commit is refused, no item has an effect.
 pub(crate) fn set(list: &[Setting], vars: &mut Vars, ctx: &Context<'_>) -> Result<Vec<Action>, Error> {
-    let had_autocommit = vars.autocommit;
-    let before = (list.len() > 1).then(|| {
-        let plain = (vars.autocommit, vars.isolation, vars.uncommitted, vars.patience, vars.global_slow_us);
-        (vars.save(true), vars.system.clone(), plain)
-    });
+    let before = vars.save();
+    let slow_before = vars.global_slow_us;
     let applied = list.iter().try_for_each(|setting| {
         let value = setting.expression().map(|value| evaluate(value, vars, ctx)).transpose()?;
         apply(setting, value, vars)
     });
-    if let (Err(_), Some((user, system, plain))) = (&applied, before) {
-        vars.restore(&user);
-        vars.system = system;
-        (vars.autocommit, vars.isolation, vars.uncommitted, vars.patience, vars.global_slow_us) = plain;
-    }
+
+    let state = vars.state.clone();
+    let global_slow_us = (vars.global_slow_us != slow_before).then_some(vars.global_slow_us);
+    vars.restore(&before);
+    vars.global_slow_us = slow_before;
     applied?;
-    vars.row_count = 0;
+
     // Switching autocommit from off to on commits the open transaction.
-    Ok(vec![if vars.autocommit && !had_autocommit { Action::Commit } else { done() }])
+    let commits = state.system.autocommit && !vars.autocommit();
+    let set = Action::Set { state, global_slow_us };
+    Ok(vec![if commits { Action::AfterCommit(Box::new(set)) } else { set }])
 }
 
 /// Applies one item of a SET statement. `value` is the value of its expression, if it has one.
@@ -133,14 +130,14 @@ pub(crate) fn apply(setting: &Setting, value: Option<Datum<'_>>, vars: &mut Vars
         Setting::Names { charset, collation } => vars.names(charset.as_deref(), collation.as_deref()),
         Setting::CharacterSet(charset) => vars.character_set(charset.as_deref()),
         Setting::Transaction { session, isolation, read_only } => {
-            let level = isolation.map(|words| words.replace(' ', "-"));
-            if !session {
-                vars.next_isolation = level.as_deref().and_then(isolation_named).or(vars.next_isolation);
-                vars.next_read_only = read_only.or(vars.next_read_only);
-                return Ok(());
+            let assign = if *session { Vars::assign } else { Vars::assign_for_next_transaction };
+            if let Some(words) = isolation {
+                assign(vars, "transaction_isolation", Some(&Datum::text(words.replace(' ', "-"))))?;
             }
-            vars.system.read_only = read_only.unwrap_or(vars.system.read_only);
-            level.map_or(Ok(()), |level| vars.assign("transaction_isolation", Some(&Datum::text(level))))
+            if let Some(read_only) = read_only {
+                assign(vars, "transaction_read_only", Some(&Datum::truth(*read_only)))?;
+            }
+            Ok(())
         }
     }
 }
@@ -153,11 +150,13 @@ fn evaluate(value: &Expression, vars: &mut Vars, ctx: &Context<'_>) -> Result<Da
         vec![(*value.0).clone()],
         Receiver::Variables(vec![Variable::User(RESULT.into())]),
     )));
-    let warnings = std::mem::take(&mut vars.warnings);
+    let row_count = vars.state.row_count;
+    let warnings = std::mem::take(&mut vars.state.warnings);
     let ran = without_tables(vars, ctx, |env| {
         let compiled = parsed.compile(env, Reach::Session, Asks::Refused).0?;
         Run::new(parsed, Arc::new(compiled), 0, env)?.run_to_end(env)
     });
-    vars.warnings.splice(0..0, warnings);
+    vars.state.row_count = row_count;
+    vars.state.warnings = [&warnings[..], &vars.state.warnings[..]].concat().into();
     ran.map(|_| vars.take_user_var(RESULT))
 }

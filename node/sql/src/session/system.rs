@@ -6,7 +6,7 @@
 use crate::ddl::{ENGINES, refuse};
 use crate::function::Warning;
 use crate::parse::types::Declared;
-use crate::request::{Client, Texts};
+use crate::request::{Client, Patience, Texts};
 use crate::session::Context;
 use crate::session::collations::{Defaults, charset_named, collation_named};
 use crate::session::known::{Initial, KNOWN, Known, Rule, known};
@@ -16,6 +16,7 @@ use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_store::{Charset, Collation, Datum, Error, Isolation, Zone};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The system variables of a session.
@@ -23,6 +24,14 @@ use std::time::Duration;
 pub struct System {
     /// Variables without a field, if they were set.
     set: BTreeMap<&'static str, String>,
+    /// True if a statement outside a transaction commits by itself; otherwise it opens a transaction.
+    pub autocommit: bool,
+    /// Isolation level of new transactions.
+    pub isolation: Isolation,
+    /// True if the client requested READ UNCOMMITTED, which is the same as READ COMMITTED here.
+    uncommitted: bool,
+    /// How long the server waits for the client.
+    pub patience: Patience,
     mode: SqlMode,
     zone: Zone,
     texts: Texts,
@@ -49,6 +58,10 @@ impl System {
         let connection = Defaults::of(client.collation).of_handshake(client.handshake_collation);
         System {
             set: BTreeMap::new(),
+            autocommit: true,
+            isolation: Isolation::default(),
+            uncommitted: false,
+            patience: Patience::default(),
             mode: SqlMode::default(),
             zone: Zone::default(),
             texts: Texts { client: connection.charset(), results: Some(connection.charset()) },
@@ -86,30 +99,37 @@ fn digit(on: bool) -> String {
 
 /// Typed access, for planning and running statements.
 impl Vars {
+    pub fn autocommit(&self) -> bool {
+        self.state.system.autocommit
+    }
+
     pub fn mode(&self) -> SqlMode {
-        self.system.mode
+        self.state.system.mode
     }
 
     /// Replaces the settings by which statements are read, and returns the former ones.
     pub fn exchange_rules(&mut self, mode: SqlMode, collation: Collation) -> (SqlMode, Collation) {
-        (
-            std::mem::replace(&mut self.system.mode, mode),
-            std::mem::replace(&mut self.system.connection, collation),
-        )
+        let former = (self.mode(), self.connection_collation());
+        if former != (mode, collation) {
+            let system = self.state.system_mut();
+            system.mode = mode;
+            system.connection = collation;
+        }
+        former
     }
 
     pub fn zone(&self) -> &Zone {
-        &self.system.zone
+        &self.state.system.zone
     }
 
     /// The collation of literals.
     pub fn connection_collation(&self) -> Collation {
-        self.system.connection
+        self.state.system.connection
     }
 
     /// The collation of a new database that names none (`collation_server`).
     pub fn server_collation(&self) -> Collation {
-        self.system.server
+        self.state.system.server
     }
 
     pub fn defaults(&self) -> Defaults {
@@ -117,27 +137,27 @@ impl Vars {
     }
 
     pub fn texts(&self) -> Texts {
-        self.system.texts
+        self.state.system.texts
     }
 
     /// Maximum length of the result of GROUP_CONCAT, in bytes.
     pub fn group_concat_max(&self) -> usize {
-        usize::try_from(self.system.group_concat_max).unwrap_or(usize::MAX)
+        usize::try_from(self.state.system.group_concat_max).unwrap_or(usize::MAX)
     }
 
     /// Maximum number of rows of a SELECT that has no LIMIT (`sql_select_limit`).
     pub fn select_limit(&self) -> Option<u64> {
-        Some(self.system.select_limit).filter(|limit| *limit != u64::MAX)
+        Some(self.state.system.select_limit).filter(|limit| *limit != u64::MAX)
     }
 
     /// False after `SET optimizer_switch = 'planner=off'`.
     pub fn planner(&self) -> bool {
-        self.system.planner
+        self.state.system.planner
     }
 
     /// How long a SELECT may run (`max_execution_time`).
     pub fn max_execution(&self) -> Option<Duration> {
-        Some(Duration::from_millis(self.system.execution_ms)).filter(|span| !span.is_zero())
+        Some(Duration::from_millis(self.state.system.execution_ms)).filter(|span| !span.is_zero())
     }
 
     /// Maximum number of rounds of a recursive query (`cte_max_recursion_depth`).
@@ -147,22 +167,22 @@ impl Vars {
 
     /// Returns whether UPDATE and DELETE need a key or a LIMIT (`sql_safe_updates`).
     pub fn safe_updates(&self) -> bool {
-        self.system.safe_updates
+        self.state.system.safe_updates
     }
 
     /// Returns whether foreign keys are checked.
     pub fn foreign_checks(&self) -> bool {
-        self.system.foreign_checks
+        self.state.system.foreign_checks
     }
 
     /// Returns whether a write may not act on a row that is newer than the snapshot (`innodb_snapshot_isolation`).
     pub fn snapshot_isolation(&self, ctx: &Context<'_>) -> bool {
-        self.system.snapshot_isolation.unwrap_or(ctx.snapshot_isolation && !ctx.galera)
+        self.state.system.snapshot_isolation.unwrap_or(ctx.snapshot_isolation && !ctx.galera)
     }
 
     /// The time of the statement.
     pub fn now(&self, ctx: &Context<'_>) -> Wall {
-        self.system.timestamp.unwrap_or(ctx.now.wall)
+        self.state.system.timestamp.unwrap_or(ctx.now.wall)
     }
 
     /// How long a statement waits for a row lock (`innodb_lock_wait_timeout`).
@@ -183,12 +203,14 @@ impl Vars {
     /// Value of `@@name`.
     pub fn system(&self, name: &str, ctx: &Context<'_>) -> Result<Datum<'static>, Error> {
         Ok(match name.to_ascii_lowercase().as_str() {
-            "error_count" => Datum::Int(self.warnings.iter().filter(|w| w.level == "Error").count() as i64),
+            "error_count" => {
+                Datum::Int(self.state.warnings.iter().filter(|w| w.level == "Error").count() as i64)
+            }
             "warning_count" => Datum::Int(self.warnings().into()),
-            "identity" | "last_insert_id" => Datum::Int(self.last_insert_id),
+            "identity" | "last_insert_id" => Datum::Int(self.state.last_insert_id),
             "pseudo_thread_id" => Datum::Int(self.connection(ctx)),
             "timestamp" => Datum::Double(self.now(ctx).0 as f64 / 1e6),
-            "character_set_results" if self.system.texts.results.is_none() => Datum::Null,
+            "character_set_results" if self.state.system.texts.results.is_none() => Datum::Null,
             lower => {
                 let text = self.value_on_node(known(lower).ok_or_else(|| unknown(name))?, ctx);
                 text.parse().map_or_else(|_| Datum::text(text), Datum::unsigned)
@@ -222,7 +244,7 @@ impl Vars {
     }
 
     fn value(&self, Known(name, _, initial): &Known) -> String {
-        let system = &self.system;
+        let system = &self.state.system;
         match *name {
             "auto_increment_increment" => if self.has_dense_ids { "1" } else { "3" }.to_owned(),
             "auto_increment_offset" | "server_id" => self.slot.get().to_string(),
@@ -231,20 +253,20 @@ impl Vars {
             }
             "max_connections" => self.client.connections_max.to_string(),
             "hostname" | "wsrep_node_name" => format!("n{}", self.slot.get()),
-            "autocommit" => digit(self.autocommit),
+            "autocommit" => digit(system.autocommit),
             "transaction_read_only" | "tx_read_only" => digit(system.read_only),
-            "transaction_isolation" | "tx_isolation" => match self.isolation {
-                Isolation::ReadCommitted if self.uncommitted => "READ-UNCOMMITTED",
+            "transaction_isolation" | "tx_isolation" => match system.isolation {
+                Isolation::ReadCommitted if system.uncommitted => "READ-UNCOMMITTED",
                 Isolation::ReadCommitted => "READ-COMMITTED",
                 Isolation::RepeatableRead => "REPEATABLE-READ",
                 Isolation::Serializable => "SERIALIZABLE",
             }
             .into(),
-            "idle_transaction_timeout" => self.patience.idle_transaction_s.to_string(),
-            "net_read_timeout" => self.patience.read_s.to_string(),
-            "net_write_timeout" => self.patience.write_s.to_string(),
-            "wait_timeout" => self.patience.wait_s.to_string(),
-            "long_query_time" => format!("{:.6}", self.patience.slow_us as f64 / 1e6),
+            "idle_transaction_timeout" => system.patience.idle_transaction_s.to_string(),
+            "net_read_timeout" => system.patience.read_s.to_string(),
+            "net_write_timeout" => system.patience.write_s.to_string(),
+            "wait_timeout" => system.patience.wait_s.to_string(),
+            "long_query_time" => format!("{:.6}", system.patience.slow_us as f64 / 1e6),
             "slow_query_log_file" => self.client.slow_log.clone(),
             "max_allowed_packet" => self.client.packet_bytes_max.unwrap_or(16 << 20).to_string(),
             "sql_mode" => system.mode.to_string(),
@@ -269,6 +291,10 @@ impl Vars {
 
     /// `SET name = value`; `None` restores the initial value.
     pub fn assign(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
+        if let Some(name) = name.strip_prefix("@@") {
+            return self.assign_for_next_transaction(name, value);
+        }
+
         let lower = name.to_ascii_lowercase();
         if matches!(lower.as_str(), "timestamp" | "identity" | "last_insert_id") {
             let number = value.map_or(Some(0.0), |value| value.to_text()?.parse::<f64>().ok());
@@ -276,9 +302,10 @@ impl Vars {
             match lower.as_str() {
                 "timestamp" if number >= 2_147_483_648.0 => return Err(wrong(name, &number.to_string())),
                 "timestamp" => {
-                    self.system.timestamp = (number > 0.0).then(|| Wall((number * 1e6).round() as i64))
+                    self.state.system_mut().timestamp =
+                        (number > 0.0).then(|| Wall((number * 1e6).round() as i64))
                 }
-                _ => self.last_insert_id = number as i64,
+                _ => self.state.last_insert_id = number as i64,
             }
             return Ok(());
         }
@@ -288,13 +315,13 @@ impl Vars {
         }
         let text = match value.map(Datum::to_text) {
             None if *name == "innodb_snapshot_isolation" => {
-                self.system.snapshot_isolation = None;
+                self.state.system_mut().snapshot_isolation = None;
                 return Ok(());
             }
             None => self.fresh().value(entry),
             Some(Some(text)) => self.checked(entry, &text)?,
             Some(None) if *name == "character_set_results" => {
-                self.system.texts.results = None;
+                self.state.system_mut().texts.results = None;
                 return Ok(());
             }
             Some(None) => return Err(wrong(name, "NULL")),
@@ -309,6 +336,26 @@ impl Vars {
         }
     }
 
+    /// Sets the isolation level or the access mode of the next transaction only.
+    pub fn assign_for_next_transaction(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
+        if self.in_transaction {
+            let message = "Transaction characteristics can't be changed while a transaction is in progress; \
+                           send COMMIT or ROLLBACK first";
+            return Err(refuse(1568, "25001", message));
+        }
+
+        let usual = Arc::clone(&self.state.system);
+        self.assign(name, value)?;
+        let chosen = std::mem::replace(&mut self.state.system, usual);
+
+        if name.to_ascii_lowercase().ends_with("isolation") {
+            self.state.next_transaction.isolation = Some(chosen.isolation);
+        } else {
+            self.state.next_transaction.read_only = Some(chosen.read_only);
+        }
+        Ok(())
+    }
+
     /// `SET GLOBAL name = value`. Only `long_query_time` can get another value than it has.
     pub fn assign_global(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
         self.may_everywhere(Privilege::SUPER)?;
@@ -316,14 +363,14 @@ impl Vars {
         // A default dump of MySQL 9 sets it.
         if entry.0 == "gtid_purged" {
             let message = "gtid_purged is ignored, because Plait has no binary log".to_owned();
-            self.warnings.push(Warning { level: "Warning", code: 1235, message });
+            self.state.warnings.push(Warning { level: "Warning", code: 1235, message });
             return Ok(());
         }
 
         let (before, mut after) = (self.fresh(), self.fresh());
         after.assign(name, value)?;
         if entry.0 == "long_query_time" {
-            self.global_slow_us = value.map(|_| after.patience.slow_us);
+            self.global_slow_us = value.map(|_| after.state.system.patience.slow_us);
         } else if before.value(entry) != after.value(entry) {
             return Err(Error::Unsupported { what: format!("SET GLOBAL {}", entry.0) });
         }
@@ -348,29 +395,33 @@ impl Vars {
         let kept = asked.clamp(least.into(), most.into());
         if kept != asked {
             let message = format!("Truncated incorrect {name} value: '{text}'");
-            self.warnings.push(Warning { level: "Warning", code: 1292, message });
+            self.state.warnings.push(Warning { level: "Warning", code: 1292, message });
         }
         Ok(kept.to_string())
     }
 
     fn keep(&mut self, name: &'static str, text: String) -> Result<(), Error> {
-        let (system, on, number) = (&mut self.system, text == "1", text.parse::<u64>().unwrap_or(0));
+        let system = Arc::make_mut(&mut self.state.system);
+        let (on, number) = (text == "1", text.parse::<u64>().unwrap_or(0));
         match name {
-            "autocommit" => self.autocommit = on,
+            "autocommit" => system.autocommit = on,
             "transaction_isolation" | "tx_isolation" => {
-                self.isolation = isolation_named(&text).ok_or_else(|| wrong(name, &text))?;
-                self.uncommitted = text.eq_ignore_ascii_case("READ-UNCOMMITTED");
-                self.next_isolation = None;
+                system.isolation = isolation_named(&text).ok_or_else(|| wrong(name, &text))?;
+                system.uncommitted = text.eq_ignore_ascii_case("READ-UNCOMMITTED");
+                self.state.next_transaction.isolation = None;
             }
-            "transaction_read_only" | "tx_read_only" => system.read_only = on,
-            "idle_transaction_timeout" => self.patience.idle_transaction_s = number as u32,
-            "net_read_timeout" => self.patience.read_s = number as u32,
-            "net_write_timeout" => self.patience.write_s = number as u32,
-            "wait_timeout" => self.patience.wait_s = number as u32,
+            "transaction_read_only" | "tx_read_only" => {
+                system.read_only = on;
+                self.state.next_transaction.read_only = None;
+            }
+            "idle_transaction_timeout" => system.patience.idle_transaction_s = number as u32,
+            "net_read_timeout" => system.patience.read_s = number as u32,
+            "net_write_timeout" => system.patience.write_s = number as u32,
+            "wait_timeout" => system.patience.wait_s = number as u32,
             "long_query_time" => {
                 let seconds =
                     text.parse::<f64>().ok().filter(|it| it.is_finite()).ok_or_else(|| wrong_type(name))?;
-                self.patience.slow_us = (seconds.clamp(0.0, 31_536_000.0) * 1e6).round() as u64;
+                system.patience.slow_us = (seconds.clamp(0.0, 31_536_000.0) * 1e6).round() as u64;
             }
             "sql_mode" => system.mode = SqlMode::parse(&text)?,
             "optimizer_switch" => system.planner = planner(&text, system.planner)?,
@@ -413,11 +464,11 @@ impl Vars {
             None => self.defaults().of_charset(charset_named(text)?),
         };
         match name.rsplit('_').next() {
-            Some("client") => self.system.texts.client = collation.charset(),
-            Some("results") => self.system.texts.results = Some(collation.charset()),
-            Some("connection") => self.system.connection = collation,
-            Some("database") => self.system.database = collation,
-            _ => self.system.server = collation,
+            Some("client") => self.state.system_mut().texts.client = collation.charset(),
+            Some("results") => self.state.system_mut().texts.results = Some(collation.charset()),
+            Some("connection") => self.state.system_mut().connection = collation,
+            Some("database") => self.state.system_mut().database = collation,
+            _ => self.state.system_mut().server = collation,
         }
         Ok(())
     }
@@ -428,21 +479,22 @@ impl Vars {
             (charset.map(charset_named).transpose()?, collation.map(collation_named).transpose()?);
         let declared = Declared { charset, collation, bytewise: false };
         let connection = self.defaults().resolve(declared, self.client.collation)?;
-        self.system.connection = connection;
-        self.system.texts = Texts { client: connection.charset(), results: Some(connection.charset()) };
+        self.state.system_mut().connection = connection;
+        self.state.system_mut().texts =
+            Texts { client: connection.charset(), results: Some(connection.charset()) };
         Ok(())
     }
 
     /// `SET CHARACTER SET`: like `SET NAMES`, but literals get the collation of the selected database.
     pub fn character_set(&mut self, charset: Option<&str>) -> Result<(), Error> {
         self.names(charset, None)?;
-        self.system.connection = self.system.database;
+        self.state.system_mut().connection = self.state.system.database;
         Ok(())
     }
 }
 
 /// Uncommitted data is never visible, so READ UNCOMMITTED is the same as READ COMMITTED.
-pub fn isolation_named(name: &str) -> Option<Isolation> {
+fn isolation_named(name: &str) -> Option<Isolation> {
     Some(match name.to_ascii_uppercase().as_str() {
         "READ-UNCOMMITTED" | "READ-COMMITTED" => Isolation::ReadCommitted,
         "REPEATABLE-READ" => Isolation::RepeatableRead,

@@ -139,6 +139,11 @@ impl Temporary {
         self.0.iter_mut().for_each(|private| private.unfinished = false);
     }
 
+    /// Undoes the writes of a statement that has not succeeded.
+    pub fn undo_unfinished(&mut self) {
+        self.0.iter_mut().for_each(|private| private.undo_unfinished());
+    }
+
     /// Called between statements. Undoes one that has failed, and all writes if no transaction is `open`.
     pub fn settle(&mut self, open: bool) {
         let Some(private) = &mut self.0 else { return };
@@ -160,7 +165,7 @@ impl Temporary {
         // A savepoint that is unknown here was set before there was a temporary table.
         let _unknown = match what {
             Savepoint::Set(name) => txn.savepoint(name.clone()),
-            Savepoint::Release(name) => txn.release(name),
+            Savepoint::Release(name) => txn.release(name).inspect_err(|_| txn.release_all()),
             Savepoint::Back(name) => {
                 txn.back_to(name).inspect_err(|_| *txn = Txn::new(Isolation::ReadCommitted))
             }
@@ -189,7 +194,6 @@ impl Defining {
     pub fn run(&mut self, env: &mut Env<'_>) -> Turn {
         match self.resume(env) {
             Ok(()) => {
-                env.vars.row_count = 0;
                 env.results.push(StepResult::Done(Done::default()));
                 Turn::Done(Ok(()))
             }
@@ -236,8 +240,13 @@ impl Defining {
             Define::Alter(alter) => {
                 env.statement()?;
                 if let Definition::CreateTable(table) = &alter.0 {
-                    let mut planner =
-                        Planner { txn: env.txn, store: env.store, vars: env.vars, ctx: env.ctx };
+                    let mut planner = Planner {
+                        txn: env.txn,
+                        store: env.store,
+                        databases: env.store,
+                        vars: env.vars,
+                        ctx: env.ctx,
+                    };
                     let def = create::definition(&mut planner, table)?;
                     return match planner.vars.temporary.table(&def.name) {
                         _ if !def.foreign.is_empty() => {
@@ -253,7 +262,7 @@ impl Defining {
                     };
                 }
                 let mut private = env.vars.temporary.0.take().expect("a temporary table was found");
-                let planned = alter.planned(&mut private.txn, &private.store, env.vars, env.ctx);
+                let planned = alter.planned(&mut private.txn, &private.store, env.store, env.vars, env.ctx);
                 env.vars.temporary.0 = Some(private);
                 planned
             }

@@ -13,15 +13,14 @@ use crate::parse::text::Modes;
 use crate::program::Locals;
 use crate::request::{Client, Patience, Prepared};
 use crate::risks::watch::Watch;
-use crate::session::system::System;
+use crate::session::state::SessionState;
 use crate::session::temporary::Temporary;
 use crate::session::{Context, named};
 use crate::show::information_schema;
 use crate::statement::prepared::PreparedStatements;
 use crate::users::access::Access;
 use plait_base::{Seqno, Slot};
-use plait_store::{Datum, Error, Isolation, Store, TableInfo, Txn, Value, names};
-use std::collections::BTreeMap;
+use plait_store::{Datum, Error, Store, TableInfo, Txn, Value, names};
 use std::sync::Arc;
 
 /// Default name of the database.
@@ -41,44 +40,32 @@ pub struct Vars {
     pub(super) slot: Slot,
     /// True if generated ids rise in steps of one.
     pub(super) has_dense_ids: bool,
-    /// True if a statement outside a transaction commits by itself; otherwise it opens a transaction.
-    pub autocommit: bool,
-    /// Isolation level of new transactions.
-    pub isolation: Isolation,
-    /// Isolation level that applies only to the next transaction.
-    pub next_isolation: Option<Isolation>,
+    pub state: SessionState,
+    /// True if the client had a transaction open when the current statement began.
+    pub(super) in_transaction: bool,
+    /// True if the current action has found a table by its name.
+    pub(super) has_used_table: bool,
     pub client: Client,
     /// Name of the home database, whose tables are stored under their bare names.
     pub home: String,
     /// The selected database; `None` if none was selected.
     pub database: Option<String>,
-    pub system: System,
     pub access: Access,
     /// The LOAD DATA statement that waits for its file, and that file until a reply has asked for it.
     pub load: Option<Box<Load>>,
     pub wants_file: Option<Box<WantedFile>>,
-    user: BTreeMap<String, Value>,
-    pub warnings: Vec<Warning>,
-    /// The first id that the last INSERT generated.
-    pub last_insert_id: i64,
     /// True if the open transaction was begun by LOCK TABLES.
     pub locked: bool,
     /// For each value of `EXECUTE … USING`, the user variable that has given it.
     pub param_variables: Vec<Option<String>>,
     /// True if the current transaction may not write (error 1792).
     pub read_only: bool,
-    /// Whether the next transaction may not write; `None` if the session's setting applies.
-    pub next_read_only: Option<bool>,
-    /// The answer of `FOUND_ROWS()`.
-    pub found_rows: u64,
     /// Prepared statements that are not closed.
     pub prepared_statements: PreparedStatements,
     /// The statement that was just prepared, for the reply.
     pub prepared: Option<Prepared>,
     /// Values for the `?` placeholders of the current statement.
     pub params: Vec<Datum<'static>>,
-    /// Number of rows that the last statement changed; -1 after a read.
-    pub row_count: i64,
     /// See [`Session::is_long`](crate::Session::is_long).
     pub is_long: bool,
     /// Named locks of the session.
@@ -92,12 +79,8 @@ pub struct Vars {
     pub last_written: Option<Seqno>,
     /// Number of seeds that statements have got.
     pub(super) seeds: u64,
-    /// True if the client requested READ UNCOMMITTED, which is the same as READ COMMITTED here.
-    pub uncommitted: bool,
     /// The memory account of the node's statements.
     pub(crate) held: Held,
-    /// How long the server waits for the client.
-    pub patience: Patience,
     /// A copy of [`Local::slow_us`](crate::Local::slow_us) while the session runs.
     pub(crate) global_slow_us: Option<u64>,
     /// True if a database was selected, and no reply has said so yet.
@@ -111,50 +94,35 @@ impl Vars {
         Vars {
             slot,
             has_dense_ids: false,
-            autocommit: true,
-            isolation: Isolation::default(),
-            next_isolation: None,
+            state: SessionState::new(&Client::default()),
+            in_transaction: false,
+            has_used_table: false,
             client: Client::default(),
             home: DATABASE.into(),
             database: Some(DATABASE.into()),
-            system: System::new(&Client::default()),
             access: Access::default(),
             load: None,
             wants_file: None,
-            user: BTreeMap::new(),
-            warnings: Vec::new(),
-            last_insert_id: 0,
             is_long: false,
             locked: false,
             param_variables: Vec::new(),
             read_only: false,
-            next_read_only: None,
-            found_rows: 0,
             prepared_statements: PreparedStatements::default(),
             prepared: None,
             params: Vec::new(),
-            row_count: -1,
             locks: named::Held::default(),
             locals: Locals::default(),
             temporary: Temporary::default(),
             excused: false,
             last_written: None,
             seeds: 0,
-            uncommitted: false,
             held: Held::default(),
-            patience: Patience::default(),
             global_slow_us: None,
             has_selected: false,
             counts: Counts::default(),
             watch: Watch::default(),
         }
     }
-}
-
-/// See [`Vars::save`].
-pub struct Saved {
-    last_insert_id: i64,
-    variables: Option<(BTreeMap<String, Value>, Vec<Value>)>,
 }
 
 /// MySQL's own databases, whose tables Plait does not have.
@@ -180,17 +148,13 @@ impl Vars {
 
     /// The state with which this client's session begins, before it selects a database.
     pub(crate) fn fresh(&self) -> Vars {
-        let (client, system) = (self.client.clone(), System::new(&self.client));
+        let client = self.client.clone();
         let home = if client.home.is_empty() { DATABASE.into() } else { client.home.clone() };
         let slow_us = self.global_slow_us.unwrap_or(client.patience.slow_us);
-        Vars {
-            home,
-            database: None,
-            patience: Patience { slow_us, ..client.patience },
-            client,
-            system,
-            ..self.blank()
-        }
+
+        let mut state = SessionState::new(&client);
+        state.system_mut().patience = Patience { slow_us, ..client.patience };
+        Vars { home, database: None, client, state, ..self.blank() }
     }
 
     /// The variables of a new session on the same node.
@@ -201,7 +165,7 @@ impl Vars {
 
     /// The memory of variables, prepared statements, temporary tables, and the rows that statements hold.
     pub(super) fn memory_bytes(&self) -> u64 {
-        let user = self.user.values().map(size).sum::<usize>() as u64;
+        let user = self.state.user.values().map(size).sum::<usize>() as u64;
         user + self.prepared_statements.memory_bytes() + self.temporary.memory_bytes() + self.held.bytes()
     }
 
@@ -213,32 +177,21 @@ impl Vars {
     /// Adds a note to the current statement's warnings.
     pub fn note(&mut self, code: u16, message: String) {
         if self.number("sql_notes") == 1 {
-            self.warnings.push(Warning { level: "Note", code, message });
+            self.state.warnings.push(Warning { level: "Note", code, message });
         }
     }
 
     /// Records an error for `SHOW WARNINGS`.
     pub fn failed(&mut self, error: &Error) {
-        self.warnings =
-            vec![Warning { level: "Error", code: error.code().0, message: error.mysql_text(&self.home) }];
-        self.row_count = -1;
-        self.watch.text = Default::default();
+        self.state.warnings =
+            vec![Warning { level: "Error", code: error.code().0, message: error.mysql_text(&self.home) }]
+                .into();
+        self.state.row_count = -1;
     }
 
     /// Number of warnings of the last statement.
     pub fn warnings(&self) -> u16 {
-        self.warnings.len().min(WARNINGS_MAX) as u16
-    }
-
-    /// Isolation level of a transaction that begins now.
-    pub fn take_isolation(&mut self) -> Isolation {
-        self.take_access_mode();
-        self.next_isolation.take().unwrap_or(self.isolation)
-    }
-
-    /// Decides whether a transaction that begins now may write.
-    pub fn take_access_mode(&mut self) {
-        self.read_only = self.next_read_only.take().unwrap_or(self.system.read_only);
+        self.state.warnings.len().min(WARNINGS_MAX) as u16
     }
 
     /// `user@host`, the answer of `USER()`.
@@ -311,7 +264,7 @@ impl Vars {
         if !self.sees(name, None) {
             return Err(self.denied(name));
         }
-        self.system.database = match (database::existing(store, self, name), &ctx.may_read) {
+        self.state.system_mut().database = match (database::existing(store, self, name), &ctx.may_read) {
             (Err(_), Err(why)) => return Err(Error::NotPrimary { why: why.clone() }),
             (found, _) => found?,
         };
@@ -332,28 +285,17 @@ impl Vars {
 
     /// Value of `@name`; NULL if it was never set.
     pub fn user_var(&self, name: &str) -> Datum<'static> {
-        self.user.get(&name.to_ascii_lowercase()).map_or(Datum::Null, |value| Datum::of(value).into_owned())
+        self.state
+            .user
+            .get(&name.to_ascii_lowercase())
+            .map_or(Datum::Null, |value| Datum::of(value).into_owned())
     }
 
     /// Removes a user variable, and returns its value.
     pub fn take_user_var(&mut self, name: &str) -> Datum<'static> {
-        self.user.remove(name).map_or(Datum::Null, |value| Datum::of(&value).into_owned())
-    }
-
-    /// What a statement may change in the session. Without `variables` it sets none.
-    pub fn save(&self, variables: bool) -> Saved {
-        Saved {
-            last_insert_id: self.last_insert_id,
-            variables: variables.then(|| (self.user.clone(), self.locals.values.clone())),
-        }
-    }
-
-    /// Goes back to before a statement, so that it can run again.
-    pub fn restore(&mut self, saved: &Saved) {
-        self.last_insert_id = saved.last_insert_id;
-        if let Some(variables) = &saved.variables {
-            (self.user, self.locals.values) = variables.clone();
-        }
+        Arc::make_mut(&mut self.state.user)
+            .remove(name)
+            .map_or(Datum::Null, |value| Datum::of(&value).into_owned())
     }
 
     pub fn set_user_var(&mut self, name: &str, value: Datum) -> Result<(), Error> {
@@ -363,18 +305,19 @@ impl Vars {
         };
 
         let name = name.to_ascii_lowercase();
-        let others = self.user.iter().filter(|(other, _)| **other != name).map(|(_, value)| size(value));
+        let others =
+            self.state.user.iter().filter(|(other, _)| **other != name).map(|(_, value)| size(value));
         let bytes = size(&value) + others.sum::<usize>();
         let max =
             |what, got: usize, max: usize| Err(Error::TooLarge { what, got: got as u64, max: max as u64 });
         if bytes > USER_VAR_BYTES_MAX {
             return max("the size of a session's user variables, in bytes,", bytes, USER_VAR_BYTES_MAX);
         }
-        if self.user.len() == USER_VARS_MAX && !self.user.contains_key(&name) {
+        if self.state.user.len() == USER_VARS_MAX && !self.state.user.contains_key(&name) {
             return max("the number of user variables", USER_VARS_MAX + 1, USER_VARS_MAX);
         }
         self.held.admit(bytes as u64, "This session", "Keep less in user variables")?;
-        self.user.insert(name, value);
+        Arc::make_mut(&mut self.state.user).insert(name, value);
         Ok(())
     }
 }

@@ -9,6 +9,7 @@ use crate::risks::watch;
 use crate::session::Context;
 use crate::session::action::{Turn, Work};
 use crate::session::env::Env;
+use crate::session::state::SavedState;
 use plait_base::{Bytes, Mono, Seqno};
 use plait_store::{Error, Op, Store, TableId, Txn, Verdict};
 use std::ops::ControlFlow;
@@ -37,6 +38,8 @@ pub(crate) struct Working {
     pub(crate) is_told: bool,
     /// Number of results that the request had before this statement.
     pub(crate) results_before: usize,
+    /// The state in which each attempt finds the session.
+    pub(crate) before: SavedState,
     pub(crate) waits_for: WaitsFor,
 }
 
@@ -63,7 +66,13 @@ pub(crate) enum WaitsFor {
 }
 
 impl Working {
-    pub(crate) fn new(work: Work, own: Option<Txn>, tries_left: u32, results_before: usize) -> Box<Working> {
+    pub(crate) fn new(
+        work: Work,
+        own: Option<Txn>,
+        tries_left: u32,
+        results_before: usize,
+        before: SavedState,
+    ) -> Box<Working> {
         let as_statement = own.is_some();
         let waits_for = WaitsFor::Nothing;
         Box::new(Working {
@@ -78,6 +87,7 @@ impl Working {
             spent: 0,
             is_told: false,
             results_before,
+            before,
             waits_for,
         })
     }
@@ -162,6 +172,10 @@ impl Session {
                 if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) =>
             {
                 self.wait_for_memory(job, working, store, ctx.now.mono)
+            }
+            Turn::Done(Err(error)) if !error.retry() => {
+                working.before.keep_variables(&self.vars);
+                self.failed(job, working, error, store)
             }
             Turn::Done(Err(error)) => match job.lease_due(&error, ctx) {
                 Some(due) if !working.is_told => self.await_lease(job, working, due),
@@ -342,7 +356,7 @@ impl Session {
 
         // The client has not asked for the transaction of `LOCK TABLES … READ`, and takes its writes for committed.
         if self.vars.locked
-            && self.vars.autocommit
+            && self.vars.autocommit()
             && working.own.is_none()
             && job.replay.is_none()
             && let Some(snapshot) = self.txn.take_if(|txn| txn.has_writes())
@@ -355,7 +369,7 @@ impl Session {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();
             self.vars.temporary.succeeded();
-            self.log_statement(job, &working.work, working.results_before);
+            self.log_statement(job, &working);
             return Flow::Continue;
         };
         if locks_rows && let Err(error) = self.vars.locks.stand_behind(own, store) {

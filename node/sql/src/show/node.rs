@@ -11,7 +11,7 @@ pub fn answer(subject: &OfNode, vars: &Vars, ctx: &Context<'_>) -> Answer {
         Answer::of(&["Variable_name", "Value"], pairs.into_iter().map(|(name, value)| row![name, value]))
     };
     let warnings =
-        |errors: bool| vars.warnings.iter().filter(move |warning| !errors || warning.level == "Error");
+        |errors: bool| vars.state.warnings.iter().filter(move |warning| !errors || warning.level == "Error");
     match subject {
         OfNode::Variables { global } => pairs(vars.all(*global, ctx)),
         OfNode::Status { global } => pairs(activity::status(*global, vars, ctx)),

@@ -109,7 +109,7 @@ impl Run {
             }
             let problem = found.err().map(|error| (error.code().0, error.mysql_text(&env.vars.home)));
             if let (Some((code, message)), Upkeep::Checksum) = (&problem, self.what) {
-                env.vars.warnings.push(crate::function::Warning {
+                env.vars.state.warnings.push(crate::function::Warning {
                     level: "Error",
                     code: *code,
                     message: message.clone(),

@@ -207,7 +207,7 @@ pub(crate) fn prepare(
     vars: &mut Vars,
 ) -> Result<Vec<Action>, Error> {
     let prepared = read(tokens, sql, vars)?;
-    vars.warnings.clear();
+    vars.state.warnings.clear();
     Ok(vec![Statement::prepare(Prepare::new(prepared, name))])
 }
 
@@ -300,7 +300,7 @@ pub(crate) fn execute_named(it: &mut Planning<'_>) -> Result<Vec<Action>, Error>
 
 /// `DEALLOCATE PREPARE name`.
 pub(crate) fn deallocate(it: &mut Planning<'_>) -> Result<Vec<Action>, Error> {
-    it.vars.warnings.clear();
+    it.vars.state.warnings.clear();
     it.vars.prepared_statements.close_named(it.tokens.name(2).ok_or_else(wrong)?)?;
     Ok(vec![done()])
 }

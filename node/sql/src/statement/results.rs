@@ -104,7 +104,6 @@ impl Reading {
             }
         }
         if receiver == Some(&Receiver::Client) {
-            cx.env.vars.found_rows = cx.memory.found.unwrap_or(self.count + self.cursor.skipped());
             return Ok(Ended::Whole(StepResult::Rows(self.part(heads))));
         }
         self.deliver(effect, items, cx)?;
@@ -112,6 +111,11 @@ impl Reading {
             affected: self.held.len().min(1) as u64,
             ..Done::default()
         })))
+    }
+
+    /// Number of rows so far, with those that OFFSET has skipped.
+    pub fn found_rows(&self) -> u64 {
+        self.count + self.cursor.skipped()
     }
 
     fn send(
@@ -156,7 +160,6 @@ impl Reading {
                 cx.checks.warn("Warning", 1329, "No data - zero rows fetched, selected, or processed".into());
             }
             Effect::Query { receiver: Receiver::Variables(variables), .. } => {
-                cx.env.vars.found_rows = cx.memory.found.unwrap_or(cx.env.vars.found_rows);
                 for ((variable, value), kind) in variables.iter().zip(&first).zip(kinds) {
                     assign(variable, Datum::of(value), kind, cx.checks, cx.env.vars)?;
                 }

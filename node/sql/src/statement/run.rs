@@ -9,6 +9,7 @@ use crate::parse::syntax::{Rows, What};
 use crate::plan::explain::explain;
 use crate::plan::tree::Plan;
 use crate::session::env::Env;
+use crate::session::state::SessionState;
 use crate::statement::compiled::{Compiled, Parsed};
 use crate::statement::results::Reading;
 use crate::write::change::Changing;
@@ -114,7 +115,8 @@ impl Run {
         let (cx, row) =
             (&mut Cx { env, checks: &self.checks, annex, memory: &mut self.memory }, &mut self.row[..]);
         if let Effect::Explain(effect, layout) = effect {
-            cx.env.vars.row_count = -1;
+            cx.env.vars.state.row_count = -1;
+            cx.env.vars.state.warnings.clear();
             return Ok(Ended::Whole(StepResult::Rows(explain(
                 query,
                 annex,
@@ -142,14 +144,43 @@ impl Run {
             }
             _ => unreachable!("a state is made for its statement"),
         };
-        env.vars.warnings = self.checks.warnings.take();
-        env.vars.last_insert_id = self.checks.insert_id.take().unwrap_or(env.vars.last_insert_id);
-        env.vars.row_count = match (&result, &self.parsed.syntax.what) {
-            (StepResult::Done(_), What::Values(..) | What::Call(..)) => 0,
-            (StepResult::Done(done), _) => done.affected as i64,
-            _ => -1,
-        };
+        self.report(&result, &mut env.vars.state);
         Ok(Ended::Whole(result))
+    }
+
+    /// Leaves the counts and the warnings of a complete run in the session.
+    fn report(&self, result: &StepResult, state: &mut SessionState) {
+        let syntax = &self.parsed.syntax;
+        state.last_insert_id = self.checks.insert_id.take().unwrap_or(state.last_insert_id);
+
+        let warnings = self.checks.warnings.take();
+        if !warnings.is_empty() || !syntax.is_program_step() {
+            state.warnings = warnings.into();
+        }
+
+        match (&self.state, &syntax.what) {
+            (Some(State::Reading(reading)), What::Select(..)) => {
+                state.found_rows = self.memory.found.unwrap_or_else(|| reading.found_rows());
+            }
+            (Some(State::Inserting(inserting)), What::Insert(insert))
+                if matches!(insert.rows, Rows::Query(_)) =>
+            {
+                state.found_rows = self.memory.found.unwrap_or_else(|| inserting.records());
+            }
+            _ => {}
+        }
+
+        if syntax.sets_row_count() {
+            state.row_count = if matches!(syntax.what, What::Values(..)) { 0 } else { row_count(result) };
+        }
+    }
+}
+
+/// The value of `ROW_COUNT()` after a statement with this result.
+pub fn row_count(result: &StepResult) -> i64 {
+    match result {
+        StepResult::Done(done) => done.affected as i64,
+        StepResult::Rows(_) => -1,
     }
 }
 

@@ -82,7 +82,7 @@ impl Changing {
             (self.write, self.at) = (None, self.at + 1);
         }
         let said = cx.checks.insert_id.take();
-        cx.env.vars.last_insert_id = said.unwrap_or(cx.env.vars.last_insert_id);
+        cx.env.vars.state.last_insert_id = said.unwrap_or(cx.env.vars.state.last_insert_id);
         if change.set.is_none() {
             return Ok(Done { affected: self.changed, ..Done::default() });
         }

@@ -83,6 +83,11 @@ impl Inserting {
     }
 
     /// `items` are those of the statement's query.
+    /// Number of rows that it has tried to insert.
+    pub fn records(&self) -> u64 {
+        self.at as u64
+    }
+
     pub fn resume(
         &mut self,
         insert: &Insert,
@@ -126,7 +131,7 @@ impl Inserting {
         }
         let (vars, said) = (&mut *cx.env.vars, cx.checks.insert_id.take());
         let insert_id = Some(self.generated).filter(|id| *id != 0).or(said);
-        vars.last_insert_id = insert_id.unwrap_or(vars.last_insert_id);
+        vars.state.last_insert_id = insert_id.unwrap_or(vars.state.last_insert_id);
         let (duplicates, warnings) = (self.duplicates, cx.checks.warnings.borrow().len());
         let info = if loads {
             let (deleted, skipped) = if insert.replace { (duplicates, 0) } else { (0, duplicates) };

@@ -22,5 +22,6 @@ mod scan;
 mod scripts;
 mod serial;
 mod session;
+mod state;
 #[cfg(feature = "zoo")]
 mod zoo;

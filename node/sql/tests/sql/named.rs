@@ -255,6 +255,13 @@ fn a_long_statement_that_keeps_losing_locks_its_table() {
     let mut three = Three::new();
     let rows = (2..2000).map(|id| insert("t", id, 0)).collect();
     three.cluster.run(&mut three.sessions[0], rows).expect("the keys are free");
+    for text in [
+        "CREATE TEMPORARY TABLE runs (n INT)",
+        "CREATE TRIGGER g AFTER UPDATE ON t FOR EACH ROW IF NEW.id = 3 THEN INSERT INTO runs VALUES (1); END IF",
+    ] {
+        done(&mut three.cluster, &mut three.sessions[0], text);
+    }
+
     let text = "UPDATE t SET v = v + 100".to_owned();
     three.sessions[0].start(Request::Sql { text, multi: false }).expect("nothing is under way");
     let (mut overtaken, mut waits) = (0, false);
@@ -275,4 +282,5 @@ fn a_long_statement_that_keeps_losing_locks_its_table() {
     let release = Step::Delete { table: LOCK_TABLE.into(), key: vec![Value::Text(lock)] };
     three.cluster.run(&mut three.sessions[2], vec![release]).expect("the node releases it");
     assert_eq!(three.value(3, "SELECT v FROM t WHERE id = 2"), Value::Int(100 + overtaken));
+    assert_eq!(three.value(1, "SELECT COUNT(*) FROM runs"), Value::Int(1), "lost attempts leave no rows");
 }

@@ -190,6 +190,7 @@ fn a_snapshot_that_is_refused_is_not_acknowledged_first() {
 
         let reply = sql(&mut cluster, &mut session, text);
         assert!(matches!(reply, Err(Error::NotPrimary { .. })), "{text}: {reply:?}");
+        assert!(!session.in_transaction(), "{text}");
     }
 }
 
@@ -269,5 +270,83 @@ fn a_strict_write_stores_no_value_that_a_function_has_cut() {
 
         done(&mut cluster, &mut session, "SET sql_mode = ''");
         done(&mut cluster, &mut session, &insert);
+    }
+}
+
+#[test]
+fn no_error_after_a_commit_in_a_procedure_asks_to_repeat_the_call() {
+    // Each beginning, its number of operations, and whether it commits something that a second CALL would repeat.
+    let beginnings = [
+        ("INSERT INTO other VALUES (5)", 1, true),
+        ("INSERT INTO other VALUES (5); SELECT 1", 1, true),
+        ("START TRANSACTION; INSERT INTO other VALUES (5); COMMIT", 1, true),
+        ("UPDATE t SET n = n + 1 WHERE id = 1", 1, true),
+        ("CALL note(5)", 1, true),
+        ("TRUNCATE other", 1, true),
+        ("DROP TABLE other", 1, true),
+        ("DECLARE EXIT HANDLER FOR SQLEXCEPTION RESIGNAL; DO noted(5)", 1, true),
+        ("START TRANSACTION; COMMIT", 0, false),
+        ("CREATE TEMPORARY TABLE own (n INT)", 0, false),
+        ("DO GET_LOCK('a', 0)", 2, false),
+    ];
+    for (beginning, operations, commits) in beginnings {
+        for error in
+            [Error::NotPrimary { why: "it is alone".into() }, Error::SchemaChanged { table: "t".into() }]
+        {
+            let text = format!("CREATE PROCEDURE p() BEGIN {beginning}; DELETE FROM t; END; CALL p()");
+            let (reply, _) = failing("", &text, |number| (number > operations).then(|| error.clone()));
+
+            let expected = if commits { 1105 } else { error.code().0 };
+            assert_eq!(reply.unwrap_err().code().0, expected, "{beginning}");
+        }
+    }
+}
+
+#[test]
+fn a_call_that_is_cut_off_after_its_commit_says_so() {
+    let (mut cluster, mut session) = prepared("");
+    done(&mut cluster, &mut session, "CREATE PROCEDURE p(z INT) BEGIN DELETE FROM t; SET z = 1; END");
+    session.start(Request::Sql { text: "CALL p(0)".into(), multi: false }).unwrap();
+
+    let Progress::Order(op) = cluster.nodes[0].run(&mut session) else { panic!("it deletes rows") };
+    session.resume(Ok(cluster.order(op)));
+    cluster.nodes[0].cut_off = true;
+
+    let error = cluster.finish(&mut session).reply.unwrap_err();
+    assert!(error.to_string().starts_with("a part of the work is committed"), "{error}");
+}
+
+#[test]
+fn a_drop_that_is_refused_after_its_first_table_says_so() {
+    let temporary = "CREATE TEMPORARY TABLE t (n INT)";
+    for (before, refused, code) in [("", 0, 1047), ("", 1, 1105), (temporary, 0, 1105)] {
+        let alone = |number| (number == refused).then(|| Error::NotPrimary { why: "it is alone".into() });
+        let (reply, _) = failing(before, "DROP TABLE t, other", alone);
+        assert_eq!(reply.unwrap_err().code().0, code, "{before}, operation {refused}");
+    }
+}
+
+#[test]
+fn a_statement_whose_implicit_commit_is_refused_leaves_the_session_as_it_was() {
+    const STATE: &str = "SELECT @@autocommit, @@time_zone, @v, @@global.long_query_time, COUNT(*) FROM own";
+    for text in [
+        "SET autocommit = 1",
+        "SET @v = 1, time_zone = '+02:00', autocommit = 1, GLOBAL long_query_time = 7",
+        "START TRANSACTION READ ONLY",
+        "LOCK TABLES t READ",
+        "DROP TABLE own",
+    ] {
+        let (mut cluster, mut session) =
+            prepared("CREATE TEMPORARY TABLE own (n INT); SET autocommit = 0; DELETE FROM t");
+        let before = done(&mut cluster, &mut session, STATE);
+        let mut rival = cluster.session(2);
+        done(&mut cluster, &mut rival, "UPDATE t SET n = 7");
+
+        assert_eq!(sql(&mut cluster, &mut session, text).unwrap_err().code().0, 1213, "{text}");
+
+        assert_eq!(done(&mut cluster, &mut session, STATE), before, "{text}");
+        done(&mut cluster, &mut session, "DELETE FROM t");
+        done(&mut cluster, &mut session, "UNLOCK TABLES");
+        assert!(session.in_transaction(), "{text}");
     }
 }

@@ -32,10 +32,16 @@ impl Txn {
         self.undo_to(mark.writes, mark.bytes);
     }
 
-    /// Forgets all reads and writes of a table that is about to be dropped. The savepoints are lost too.
+    /// Forgets all reads and writes of a table that is about to be dropped. The savepoints stay.
     pub fn discard(&mut self, table: TableId) {
         self.tables.remove(&table);
-        self.savepoints.clear();
+
+        for (_, length, _) in &mut self.savepoints {
+            *length = self.undo[..*length].iter().filter(|(other, ..)| *other != table).count();
+        }
+        for (_, key, before) in self.undo.extract_if(.., |(other, ..)| *other == table) {
+            self.undo_bytes -= before.map_or(0, |row| super::write::written_bytes(&key, row.as_deref()));
+        }
         self.mark();
     }
 
@@ -72,6 +78,11 @@ impl Txn {
         let at = self.savepoints.iter().position(|(other, ..)| other == name);
         self.savepoints.truncate(at.ok_or_else(|| Txn::no_savepoint(name))?);
         Ok(())
+    }
+
+    /// Removes all savepoints. No writes are undone.
+    pub fn release_all(&mut self) {
+        self.savepoints.clear();
     }
 
     pub fn no_savepoint(name: &str) -> Error {

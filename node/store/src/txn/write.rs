@@ -143,11 +143,16 @@ impl Txn {
         }
         self.unique(store, info, &[&key], values)?;
         self.parents(store, info, None, values)?;
+        self.note_id(info, values);
+        self.set(store, info, key, found, Some(row::encode(values)))
+    }
+
+    /// Records the id of a row that is written, so that generated ids stay above it.
+    fn note_id(&mut self, info: &Arc<TableInfo>, values: &[Value]) {
         if let Some(Value::Int(id)) = info.def.auto_increment.map(|at| &values[at]) {
             let part = self.part(info);
             part.highest_id = part.highest_id.max(*id);
         }
-        self.set(store, info, key, found, Some(row::encode(values)))
     }
 
     pub(crate) fn highest_id(&self, table: crate::TableId) -> i64 {
@@ -190,6 +195,7 @@ impl Txn {
         let before = found.row.clone();
         self.unique(store, info, &[&key], values)?;
         self.parents(store, info, before.as_deref(), values)?;
+        self.note_id(info, values);
         self.set(store, info, key, found, Some(row::encode(values)))?;
         self.changed(store, info, before.as_deref(), Some(values))?;
         Ok(before.is_some())
@@ -245,6 +251,7 @@ impl Txn {
                 self.set(store, info, moved, there, Some(after))?;
             }
         }
+        self.note_id(info, values);
         self.changed(store, info, before.as_deref(), Some(values))?;
         Ok(true)
     }

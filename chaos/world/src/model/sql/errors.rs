@@ -72,9 +72,8 @@ impl SqlModel {
             !session.autocommit && session.open.as_ref().is_some_and(|it| it.statements.is_empty());
         match pending.command {
             Command::Run(..) if code == DEADLOCK => session.open = None,
-            Command::Run(_, via) => {
-                session.is_in_doubt = is_first && (code == INTERRUPTED || via == Via::Call)
-            }
+            Command::Run(..) => session.is_in_doubt = is_first,
+            Command::Autocommit(_) if code == DEADLOCK => session.open = None,
             Command::Commit if code != INTERRUPTED => session.open = None,
             _ => session.is_in_doubt = true,
         }

@@ -8,6 +8,7 @@ use plait_sql::Isolation;
 
 const UNKNOWN_STATEMENT: u16 = 1243;
 const READ_ONLY: u16 = 1792;
+const IN_TRANSACTION: u16 = 1568;
 const NO_SAVEPOINT: u16 = 1305;
 
 #[derive(Debug)]
@@ -117,6 +118,11 @@ impl SessionState {
         match command {
             Command::Run(statement, _) if is_read_only && statement.writes() => Some(READ_ONLY),
             Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
+            Command::NextIsolation(_)
+                if self.open.is_some() && !(self.is_locked_for_reading && self.autocommit) =>
+            {
+                Some(IN_TRANSACTION)
+            }
             Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),
             Command::RollbackTo(name) | Command::Release(name) if self.savepoint(*name).is_none() => {
                 Some(NO_SAVEPOINT)
