@@ -200,7 +200,7 @@ impl Bulk {
             }
             Bulk::File(file, mapping) => {
                 let fields = mapping.fields(width);
-                let records = file.piece(at, fields + 1);
+                let records = file.piece(at, fields);
                 for (at, record) in records.iter().enumerate().filter(|(_, record)| record.len() != fields) {
                     misfit(at, record.len() < fields);
                 }

@@ -112,6 +112,21 @@ impl WantedFile {
         Some(line.is_some())
     }
 
+    /// Takes one record. A terminator begins no further field if it ends the file, or a line that has all its `fields`.
+    fn record(&self, rest: &mut &[u8], fields: usize) -> Record {
+        let mut record = Vec::new();
+        loop {
+            let is_surplus = record.len() == fields && rest.starts_with(&self.line_end);
+            let (field, is_last) = self.field(rest);
+            if record.len() <= fields && !is_surplus {
+                record.push(field);
+            }
+            if is_last || rest.is_empty() {
+                return record;
+            }
+        }
+    }
+
     /// Takes one field with its terminator. Also returns whether it is the last of its record.
     fn field(&self, rest: &mut &[u8]) -> (Option<Vec<u8>>, bool) {
         let quote = self.quote.filter(|quote| rest.first() == Some(quote));
@@ -158,18 +173,12 @@ impl File {
         self.bytes.len()
     }
 
-    /// The records of one group, each cut after `most` fields.
-    pub(crate) fn piece(&self, at: usize, most: usize) -> Vec<Record> {
+    /// The records of one group, for a statement that wants so many `fields`. A longer record keeps one field more.
+    pub(crate) fn piece(&self, at: usize, fields: usize) -> Vec<Record> {
         let (mut rest, mut records) =
             (self.pieces.get(at).map_or(&[][..], |piece| &self.bytes[piece.clone()]), Vec::new());
         while self.format.start(&mut rest) {
-            let (mut record, mut last) = (Vec::new(), false);
-            while !last {
-                let field;
-                (field, last) = self.format.field(&mut rest);
-                record.extend((record.len() < most).then_some(field));
-            }
-            records.push(record);
+            records.push(self.format.record(&mut rest, fields));
         }
         records
     }
@@ -227,6 +236,23 @@ mod tests {
         );
         assert_eq!(read(WantedFile { escape: Some(b'"'), ..csv() }, "\"a\"\"\\\",b\\\r\n"), ["a\"\\|b\\"]);
         assert!(read(WantedFile { skipped: u64::MAX, ..csv() }, "a\r\nb").is_empty());
+    }
+
+    /// The counts follow the warnings of MariaDB 10.11 and MySQL 8.4 for two columns: 1261 for one field, 1262 for three.
+    #[test]
+    fn the_last_field_may_have_a_terminator() {
+        let cases: [(&[usize], &[&str]); 4] = [
+            (&[1], &["1\n", "1,"]),
+            (&[2], &["1,2,\n", "1,2,\r\n", "1,2,", "1,\"2\",\n", "1,\n", "1,,\n"]),
+            (&[3], &["1,2,,\n", "1,2,\"\"\n", "1,2, \n", "1,2,\\N\n"]),
+            (&[2, 2], &["1,2,\n3,4,\n"]),
+        ];
+        for (counts, texts) in cases {
+            for text in texts {
+                let records = csv().with(Vec::from(*text)).piece(0, 2);
+                assert_eq!(records.iter().map(Vec::len).collect::<Vec<_>>(), counts, "{text:?}");
+            }
+        }
     }
 
     #[test]
