@@ -126,7 +126,7 @@ fn note(
     }
     let verdict = match verdict {
         Verdict::Done { .. } => Cow::Borrowed("done"),
-        Verdict::Refused(error) => Cow::Owned(error.to_string()),
+        Verdict::Refused(error) => Cow::Owned(plait_store::names::dotted(error.to_string())),
     };
     let summary = plait_store::Op::summary(&proposal.op);
     out.push(Output::Event(Event::Ordered { index: place.index, seqno: place.seqno, id, verdict, summary }));

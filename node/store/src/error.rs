@@ -1,6 +1,6 @@
 //! Errors of statements, sorted by what the caller may do next.
 
-use crate::names;
+use crate::{foreign, names};
 use plait_base::{Outcome, ProposalId, Seqno};
 
 /// Error of a failed statement. [`Error::outcome`] tells whether the statement may have changed something,
@@ -10,13 +10,15 @@ pub enum Error {
     /// Another transaction wrote `key` after this transaction read it. Nothing was written; retry the
     /// transaction.
     #[error(
-        "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again"
+        "row {key} of {} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again",
+        names::shown(.table)
     )]
     Conflict { table: String, key: String, read_at: Seqno, winner: Seqno },
     /// A write or a locking read has met a row that is newer than the transaction's snapshot, and the snapshot could not
     /// move. Nothing was written; retry the transaction.
     #[error(
-        "row {key} of {table} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again, or SET innodb_snapshot_isolation = OFF to act on the newer row"
+        "row {key} of {} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again, or SET innodb_snapshot_isolation = OFF to act on the newer row",
+        names::shown(.table)
     )]
     NewerRow { table: String, key: String, read_at: Seqno, winner: Seqno },
     /// The transaction cannot be certified, because its snapshot is older than the oldest retained tombstone.
@@ -37,20 +39,20 @@ pub enum Error {
     #[error("this node does not serve now: {why}; use another node, or wait until it is Synced")]
     NotPrimary { why: String },
 
-    #[error("Duplicate entry '{key}' for key '{table}.{index}'")]
+    #[error("Duplicate entry '{key}' for key '{}.{index}'", names::shown(names::bare(.table)))]
     DuplicateKey { table: String, index: String, key: String },
     /// The row would have a foreign key without a parent row.
-    #[error("Cannot add or update a child row: a foreign key constraint fails (`{table}`, {constraint})")]
+    #[error("Cannot add or update a child row: a foreign key constraint fails ({}, {constraint})", names::quoted(.table))]
     NoParent { table: String, constraint: String },
     /// Other rows still refer to this parent row.
-    #[error("Cannot delete or update a parent row: a foreign key constraint fails (`{table}`, {constraint})")]
+    #[error("Cannot delete or update a parent row: a foreign key constraint fails ({}, {constraint})", names::quoted(.table))]
     HasChildren { table: String, constraint: String },
     /// The row fails a CHECK condition of its table.
-    #[error("CONSTRAINT `{name}` failed for `{table}`")]
+    #[error("CONSTRAINT `{}` failed for {}", names::bare(.name), names::quoted(.table))]
     Check { table: String, name: String },
     #[error("Table '{table}' doesn't exist")]
     NoTable { table: String },
-    #[error("Table '{table}' already exists")]
+    #[error("Table '{}' already exists", names::bare(.table))]
     TableExists { table: String },
     #[error("Unknown column '{column}' in '{place}'")]
     NoColumn { column: String, place: String },
@@ -79,7 +81,8 @@ pub enum Error {
     Deadlock,
     /// The session's named lock was released while its node was cut off. Nothing was written; the session is closed.
     #[error(
-        "the lock '{name}' was given away while this node was out of touch with the others; connect again and take it anew"
+        "the lock {} was given away while this node was out of touch with the others; connect again and take it anew",
+        names::shown_lock(.name)
     )]
     LockLost { name: String },
     #[error("{why}")]
@@ -130,42 +133,45 @@ impl Error {
         )
     }
 
+    /// The message without the names that only the store uses. Show this to people, and not the result of `to_string`.
+    /// `home` is the name of the home database.
+    pub fn text(&self, home: &str) -> String {
+        match self {
+            Error::After { error, .. } => error.text(home),
+            // The key is the client's own data.
+            Error::DuplicateKey { .. } => self.to_string(),
+            _ => {
+                let message = names::without_hidden_column(names::dotted(self.to_string()));
+                message.replace(&format!("REFERENCES {}.", foreign::HOME), &format!("REFERENCES `{home}`."))
+            }
+        }
+    }
+
     /// Error message for a MySQL client. For errors that applications recognise, MySQL's wording comes first,
     /// followed by Plait's message. `database` is the database name that MySQL puts before a table name.
     pub fn mysql_text(&self, database: &str) -> String {
-        let parts = |stored| {
-            let (own, table) = names::split(stored);
-            (own.unwrap_or(database), table)
-        };
-        match self {
-            Error::NoTable { table } => {
-                let (database, table) = parts(table);
-                return format!("Table '{database}.{table}' doesn't exist");
-            }
-            Error::Check { table, name } => {
-                let (database, table) = parts(table);
-                return format!("CONSTRAINT `{name}` failed for `{database}`.`{table}`");
-            }
-            Error::NoParent { table: stored, .. } | Error::HasChildren { table: stored, .. } => {
-                let (database, table) = parts(stored);
-                return self.to_string().replacen(
-                    &format!("(`{stored}`"),
-                    &format!("(`{database}`.`{table}`"),
-                    1,
-                );
-            }
-            Error::TableExists { table } | Error::DuplicateKey { table, .. } => {
-                return self.to_string().replace(table, names::bare(table));
-            }
-            _ => {}
+        if let Error::After { error, .. } = self {
+            return error.mysql_text(database);
         }
+
+        let mut qualified = self.clone();
+        if let Error::NoTable { table }
+        | Error::Check { table, .. }
+        | Error::NoParent { table, .. }
+        | Error::HasChildren { table, .. } = &mut qualified
+        {
+            let (own, name) = names::split(table);
+            *table = names::stored(own.or(Some(database)), name);
+        }
+        let text = qualified.text(database);
+
         let known = match self.code().0 {
             1213 => "Deadlock found when trying to get lock; try restarting transaction",
             1205 => "Lock wait timeout exceeded; try restarting transaction",
             1047 => "WSREP has not yet prepared node for application use",
-            _ => return names::dotted(self.to_string()),
+            _ => return text,
         };
-        names::dotted(format!("{known} ({self})"))
+        format!("{known} ({text})")
     }
 
     /// MySQL's error number and SQLSTATE.

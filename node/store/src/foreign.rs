@@ -444,8 +444,8 @@ impl Store {
         let key = child.def.foreign.iter().find(|key| key.parent == info.name());
         let constraint = key.map_or_else(String::new, |key| shown(&child.def, key));
         let why = format!(
-            "Cannot truncate a table referenced in a foreign key constraint (`{}`, {constraint})",
-            child.name()
+            "Cannot truncate a table referenced in a foreign key constraint ({}, {constraint})",
+            names::quoted(child.name())
         );
         Err(refuse(1701, why))
     }

@@ -89,18 +89,18 @@ impl Client for ClientDoor {
             client,
         };
         task::spawn(reader.run(request.into_inner()));
-        Ok(Response::new(Replies { answers, shared }))
+        Ok(Response::new(Replies { answers, shared, home: self.client.home.clone() }))
     }
 
     async fn transact(&self, request: Request<wire::Script>) -> Result<Response<wire::Reply>, Status> {
         self.users.admit(&request).await?;
         let request = match translate::script(request.into_inner()) {
             Ok(request) => request,
-            Err(error) => return Ok(Response::new(translate::reply(0, Err(error)))),
+            Err(error) => return Ok(Response::new(translate::reply(0, Err(error), &self.client.home))),
         };
         let over = || Status::unavailable("the node is stopping, and the transaction's outcome is unknown");
         let reply = self.doors.ask_once(request).await.ok_or_else(over)?;
-        Ok(Response::new(translate::reply(0, reply.into_sql())))
+        Ok(Response::new(translate::reply(0, reply.into_sql(), &self.client.home)))
     }
 }
 
@@ -299,6 +299,8 @@ const REFUSED: u32 = 1 << 31;
 pub struct Replies {
     answers: mpsc::UnboundedReceiver<Answer>,
     shared: Arc<Sessions>,
+    /// The name of the home database.
+    home: String,
 }
 
 impl Drop for Replies {
@@ -331,7 +333,7 @@ impl Stream for Replies {
                     if reader_waits {
                         self.shared.changed.notify_one();
                     }
-                    return Poll::Ready(Some(Ok(translate::reply(id, answer))));
+                    return Poll::Ready(Some(Ok(translate::reply(id, answer, &self.home))));
                 }
                 Answer::Hangup { session } => {
                     // The next request with the same session number begins a new session.

@@ -110,8 +110,8 @@ fn value(value: wire::Value) -> Result<Value, Error> {
     }
 }
 
-/// Writes the answer to a request.
-pub fn reply(id: u64, answer: Result<Reply, Error>) -> wire::Reply {
+/// Writes the answer to a request. `home` is the name of the home database.
+pub fn reply(id: u64, answer: Result<Reply, Error>, home: &str) -> wire::Reply {
     match answer {
         Ok(reply) => wire::Reply {
             id,
@@ -124,11 +124,11 @@ pub fn reply(id: u64, answer: Result<Reply, Error>) -> wire::Reply {
             is_latin1: reply.texts.client == Charset::Latin1,
             wants_file: reply.wants_file.map(|wanted| wanted.name),
         },
-        Err(error) => refused(id, error),
+        Err(error) => refused(id, error, home),
     }
 }
 
-fn refused(id: u64, error: Error) -> wire::Reply {
+fn refused(id: u64, error: Error, home: &str) -> wire::Reply {
     let outcome = match error.outcome() {
         Outcome::Yes => unreachable!("an error is no yes"),
         Outcome::No => wire::Outcome::No,
@@ -138,7 +138,7 @@ fn refused(id: u64, error: Error) -> wire::Reply {
     let told = wire::Error {
         code: code.into(),
         sqlstate: state.to_owned(),
-        message: error.to_string(),
+        message: error.text(home),
         retry: error.retry(),
     };
     let before = match error {

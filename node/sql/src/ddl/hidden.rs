@@ -5,6 +5,7 @@
 use crate::bind::stored::of_key;
 use crate::ddl::{long, refuse};
 use crate::parse::expression::mentions;
+use plait_store::names::HIDDEN_COLUMN;
 use plait_store::{Collation, Column, ColumnType, DIGITS_MAX, Error, Form, Generated, TableDef};
 
 /// The length of a hidden text. A key is refused long before a value has it.
@@ -12,7 +13,7 @@ const CHARS: u32 = 16_000;
 
 /// Adds a hidden column for this stored expression, and returns its position. [`typed`] gives it its type.
 pub fn add(def: &mut TableDef, text: String) -> usize {
-    let mut names = (1..).map(|n| format!("!hidden!{n}"));
+    let mut names = (1..).map(|n| format!("{HIDDEN_COLUMN}{n}"));
     let name = names
         .find(|name| def.columns.iter().all(|column| column.name != *name))
         .expect("the numbers do not end");
@@ -24,6 +25,11 @@ pub fn add(def: &mut TableDef, text: String) -> usize {
 /// The stored expression of a column, if it is a hidden one.
 pub fn expression(column: &Column) -> Option<&str> {
     column.generated.as_ref().filter(|_| column.hidden).map(|generated| generated.text.as_str())
+}
+
+/// The name of a column, or its expression if it is a hidden one.
+pub fn shown(column: &Column) -> String {
+    expression(column).map_or_else(|| column.name.clone(), crate::parse::complete::shown)
 }
 
 /// Refuses to drop a column that the expression of a key reads.

@@ -60,7 +60,7 @@ pub fn explain(query: &Query, annex: &Annex, effect: &Effect, layout: Layout, ho
     let mut top = writer.query(&query.plan, if nested { "PRIMARY" } else { "SIMPLE" });
     if let Effect::Insert(insert) = effect {
         let kind = Some(if insert.replace { "REPLACE" } else { "INSERT" });
-        let table = Some(insert.target.table.info.heads[0].table.clone());
+        let table = Some(plait_store::names::bare(insert.target.table.info.name()).to_owned());
         top.lines.retain(|line| line.table.is_some());
         top.lines.insert(0, Line { kind, table, access: Some("ALL"), ..Line::default() });
     }

@@ -1,5 +1,6 @@
 //! Describes the read of one table in the terms of MySQL's EXPLAIN.
 
+use crate::ddl::hidden;
 use crate::expr::Expr;
 use crate::plan::Annex;
 use crate::plan::access::{Access, How, Path, Restriction, restrictions};
@@ -158,7 +159,8 @@ impl<'p> Around<'p> {
                 .sum::<u64>()
                 .to_string()
         };
-        let names = |path: &&Path| used_parts(scan, path).map(|part| info.heads[part.column].name.clone());
+        let names =
+            |path: &&Path| used_parts(scan, path).map(|part| hidden::shown(&info.def.columns[part.column]));
         let looks_up = matches!(access, "const" | "eq_ref" | "ref");
         let compared = paths.iter().filter(|_| looks_up).flat_map(|path| &path.equal);
         let skips = paths.iter().any(|path| path.skips);

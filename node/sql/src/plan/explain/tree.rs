@@ -1,5 +1,6 @@
 //! `EXPLAIN FORMAT=TREE`: one line for each operator.
 
+use crate::ddl::hidden;
 use crate::expr::{Expr, Op};
 use crate::plan::access::{Access, Path};
 use crate::plan::explain::scans::{access_type, keys};
@@ -80,7 +81,7 @@ impl Lines<'_> {
             let names: Vec<_> = path
                 .parts(info)
                 .take(path.width())
-                .map(|part| info.heads[part.column].name.as_str())
+                .map(|part| hidden::shown(&info.def.columns[part.column]))
                 .collect();
             if names.is_empty() { String::new() } else { format!(" ({})", names.join(", ")) }
         };

@@ -133,7 +133,7 @@ impl Assignment<'_> {
         match self.mode.strict {
             true if self.row_number == 1 => return Err(error),
             true => return Err(Error::Sql { code, state, message }),
-            false => (self.warn)(code, message),
+            false => (self.warn)(code, crate::names::without_hidden_column(message)),
         }
         Ok(())
     }
