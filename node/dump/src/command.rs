@@ -173,6 +173,7 @@ fn dump(
     let Services { index, store, cache, files } = source.services()?;
     let mut manifest = Manifest {
         format: FORMAT,
+        rules: Some(plait_store::op::RULES),
         cluster: config.cluster.to_string(),
         position: index.0,
         taken_us,

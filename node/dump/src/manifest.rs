@@ -21,6 +21,9 @@ pub struct Manifest {
     /// False in the backups of older releases. Their views may have a `*`, and their triggers use their tables' collations.
     #[serde(default)]
     pub has_complete_definitions: bool,
+    /// The newest rules that the backup's release knew. `None` up to release 0.4.0.
+    #[serde(default)]
+    pub rules: Option<u16>,
     pub counts: Counts,
     pub ids: Vec<Ids>,
     pub passwords: Vec<Password>,
@@ -87,6 +90,11 @@ impl Text {
 }
 
 impl Manifest {
+    /// The version of the rules that the backup's expressions follow, unless they are marked.
+    pub fn expression_rules(&self) -> u16 {
+        self.rules.unwrap_or(if self.has_complete_definitions { 2 } else { 1 })
+    }
+
     /// The name under which the manifest lists a table.
     pub fn dotted(&self, database: &str, table: &str) -> String {
         if database == self.database { table.to_owned() } else { format!("{database}.{table}") }

@@ -17,6 +17,7 @@ mod expr;
 mod from;
 mod grouping;
 mod instant;
+mod json;
 mod keyed;
 mod literal;
 mod query;
@@ -114,6 +115,8 @@ pub struct Binder<'a, 'e> {
     reach: Reach,
     /// True for an expression that was stored under version 1 of the rules, and keeps the meaning that it had there.
     first_rules: bool,
+    /// True for an expression that was stored before version 5 of the rules. All its operators compare JSON as `=` does.
+    always_compares_json: bool,
     /// The zone in which a TIMESTAMP becomes a local time.
     zone: Zone,
     /// The VIRTUAL columns that follow that zone, of each table whose columns were named.
@@ -178,6 +181,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             defers: false,
             reach,
             first_rules: false,
+            always_compares_json: false,
             frames: vec![Frame::default()],
             scopes: Vec::new(),
             named: None,

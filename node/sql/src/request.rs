@@ -137,6 +137,8 @@ pub struct Client {
     pub connections_max: usize,
     /// True if CREATE VIEW takes its list of columns for those that a `*` stands for. Backups of older releases need this.
     pub loads_old_views: bool,
+    /// While a backup is loaded: the version of the rules that its unmarked expressions follow.
+    pub backup_rules: Option<u16>,
     /// The value of `slow_query_log_file`; empty if the node writes none.
     pub slow_log: String,
     pub tls_offered: bool,

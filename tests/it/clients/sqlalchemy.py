@@ -56,5 +56,20 @@ assert str(columns["total"]["type"]) == "DECIMAL(10, 2)" and not columns["total"
 assert {index["name"] for index in inspector.get_indexes("sa_user")} == {"name", "ix_sa_user_age"}
 assert inspector.get_pk_constraint("sa_user")["constrained_columns"] == ["id"]
 assert inspector.get_foreign_keys("sa_order") == []
+documents = sa.Table("sa_document", Base.metadata, sa.Column("id", sa.Integer, primary_key=True), sa.Column("body", sa.JSON))
+documents.create(engine)
+member = documents.c.body["k"]
+with engine.begin() as connection:
+    for typed, values in [
+        (member.as_integer(), [15, 0, -1]),
+        (member.as_string(), ["a", "null", "", "réve illé"]),
+        (member.as_float(), [28.5, 0.0]),
+        (member.as_boolean(), [True, False]),
+    ]:
+        for value in [*values, None]:
+            connection.execute(documents.delete())
+            connection.execute(documents.insert(), {"body": {"k": value}})
+            got = connection.scalars(sa.select(typed).where(typed == value)).all()
+            assert got == [value], (value, got)
 Base.metadata.drop_all(engine)
 print("all is well")

@@ -83,7 +83,9 @@ struct Load<T> {
 impl Load<Engine> {
     fn new(store: Store, client: Client, dir: &Path, manifest: &Manifest, with_rows: bool) -> Result<Self> {
         let (home, loads_old_views) = (manifest.database.clone(), !manifest.has_complete_definitions);
-        let mut engine = Engine::new(store, Client { home, loads_old_views, ..client }, manifest.taken_us)?;
+        let client =
+            Client { home, loads_old_views, backup_rules: Some(manifest.expression_rules()), ..client };
+        let mut engine = Engine::new(store, client, manifest.taken_us)?;
         if manifest.has_complete_definitions {
             engine.use_newest_rules();
         }

@@ -184,6 +184,9 @@ impl Binder<'_, '_> {
         }
         if function.takes == Takes::Comparable {
             self.align_instants(&mut args);
+            self.json_to_text(&mut args)?;
+        } else if function.takes == Takes::Compared {
+            self.convert_json(&mut args)?;
         }
         let written: Vec<Type> = args.iter().map(|arg| arg.ty.clone()).collect();
         let is_json =

@@ -3,7 +3,7 @@
 //! The first rule that fits decides. If one side is JSON, both are compared as JSON. If one is a date or time, both are
 //! that. If one is a number, both are numbers, and an ENUM is then the number of its member. Otherwise they are texts.
 //! IN and CASE apply these rules to each pair by itself. Sorts, groups and aggregates follow the collation of their type,
-//! which for JSON and TIME is one of their own.
+//! which for JSON and TIME is one of their own. Some operators first convert JSON to an SQL value (`json`).
 //! Source: the MySQL manual, "Type Conversion in Expression Evaluation".
 
 use crate::bind::coerce::has_date;
@@ -275,6 +275,7 @@ impl Binder<'_, '_> {
 
     pub(super) fn between(&mut self, parts: [&Ast; 3], not: bool) -> Result<Expr, Error> {
         let mut parts = self.exprs(parts)?;
+        self.convert_json(&mut parts)?;
         let collation = self.alike(&mut parts, "between")?;
         // If one operand is a number, two texts are compared as numbers too.
         let string = |part: &Expr| (part.ty.is_text() || part.ty.is_bytes()) && !part.ty.is_null();

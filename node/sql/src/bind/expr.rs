@@ -364,13 +364,16 @@ impl Binder<'_, '_> {
     ) -> Result<Expr, Error> {
         let mut whens = self.exprs(operand.into_iter().chain(arms.iter().map(|arm| &arm.condition)))?;
         let (mut operand, mut once) = (operand, Vec::new());
-        if operand.is_some() && self.is_mixed(&whens[0], whens[1..].iter()) {
+        let has_json = whens.iter().any(|when| self.converts_json(when));
+        if operand.is_some() && (has_json || self.is_mixed(&whens[0], whens[1..].iter())) {
             // Each WHEN is compared by its own rules.
             let mut value = whens.remove(0);
             once = shared([&mut value]);
             for when in &mut whens {
-                let value = self.copy(&value)?;
-                *when = self.compare(Comparison::Eq, value, when.take())?;
+                let mut pair = [self.copy(&value)?, when.take()];
+                self.convert_json(&mut pair)?;
+                let [left, right] = pair;
+                *when = self.compare(Comparison::Eq, left, right)?;
             }
             operand = None;
         }

@@ -7,6 +7,7 @@ use crate::bind::scope::{Alias, Aliases, Names, Place};
 use crate::bind::tree::{Block, Joins};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, SortKey};
+use crate::parse::items::label;
 use plait_store::{ColumnHead, Error};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, Spanned};
 use sqlparser::tokenizer::Span;
@@ -241,9 +242,10 @@ impl Binder<'_, '_> {
                         Ast::Value(ast::ValueWithSpan {
                             value: ast::Value::SingleQuotedString(text) | ast::Value::DoubleQuotedString(text),
                             ..
-                        }) => text.clone(),
+                        }) => label(text),
                         _ => {
-                            let name = texts.map_or_else(|| tree.to_string(), |texts| texts[at].clone());
+                            let name =
+                                texts.map_or_else(|| label(&tree.to_string()), |texts| texts[at].clone());
                             if let (Some(findings), Some(_), None) = (&mut self.findings, texts, kept) {
                                 findings.named.insert((select.select_token.0.span.start, at), name.clone());
                             }
@@ -281,7 +283,7 @@ impl Binder<'_, '_> {
             _ => (instant(self.expr(tree)?), None),
         };
         let head =
-            head.map_or_else(|| expr.ty.head(name.clone()), |head| ColumnHead { name: name.clone(), ..head });
+            head.map_or_else(|| expr.ty.head(label(&name)), |head| ColumnHead { name: label(&name), ..head });
         self.scope().aliases.push(Alias { name, expr, early: None });
         Ok(head)
     }

@@ -9,6 +9,7 @@ use crate::function::Checks;
 use crate::parse::complete::{self, Findings};
 use crate::parse::name::TableRef;
 use crate::parse::rows::stored_expr;
+use crate::parse::rules::ExpressionRules;
 use crate::program::Program;
 use crate::session::Context;
 use crate::session::env::without_tables;
@@ -128,7 +129,9 @@ fn bound(
 ) -> Result<Expr, Error> {
     apart(reach, |binder| {
         binder.zone = zone.clone();
-        binder.first_rules = !text.starts_with(complete::SECOND_RULES);
+        let (rules, _) = ExpressionRules::split(text);
+        binder.first_rules = rules == ExpressionRules::First;
+        binder.always_compares_json = rules < ExpressionRules::Fifth;
         let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
         let expr = then(binder, expr);
         Ok(if binder.first_rules {
@@ -139,14 +142,21 @@ fn bound(
     })
 }
 
-/// Returns whether a stored expression follows version 1 of the rules, and can have other values under version 2.
-pub fn needs_first_rules(def: &TableDef, text: &str) -> bool {
+/// The rules of a stored expression, if it can have other values under the newest rules.
+pub fn needed_rules(def: &TableDef, stored: &str) -> Option<ExpressionRules> {
+    let (rules, text) = ExpressionRules::split(stored);
+    if rules == ExpressionRules::NEWEST {
+        return None;
+    }
+
     let bind = |text: &str| bound(def, text, (Reach::Clock, ""), &Zone::default(), |_, expr| expr);
-    !text.starts_with(complete::SECOND_RULES)
-        && match (bind(text), bind(&format!("{}{text}", complete::SECOND_RULES))) {
-            (Ok(first), Ok(second)) => !first.args[0].same(&second) || second.any(&mut reads_rules),
-            (first, _) => first.is_ok(),
-        }
+    let old = bind(stored).ok()?;
+    let differs = match bind(&ExpressionRules::NEWEST.stored(text)) {
+        Ok(new) if rules == ExpressionRules::First => !old.args[0].same(&new) || new.any(&mut reads_rules),
+        Ok(new) => !old.same(&new),
+        Err(_) => true,
+    };
+    differs.then_some(rules)
 }
 
 /// Returns whether an operator's value can depend on [`Checks::first_rules`].

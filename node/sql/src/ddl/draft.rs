@@ -4,9 +4,9 @@ use crate::ddl::alter::Planner;
 use crate::ddl::column::constant;
 use crate::ddl::{ENGINES, hidden, long, not_agreed, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
-use crate::parse::complete::SECOND_RULES;
 use crate::parse::cursor::unsupported;
 use crate::parse::expression::{Expression, without_table};
+use crate::parse::rules::ExpressionRules;
 use crate::parse::table::{CheckSyntax, Element, Key, KeyKind, KeyPart, Options, Reference};
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
@@ -18,9 +18,9 @@ use plait_store::{
 #[derive(Debug, Default)]
 pub struct Draft {
     pub def: TableDef,
-    /// False while a node of an older release may have to apply the definition, and for one from such a release's backup.
-    has_new_rules: bool,
-    /// True while such a node may be in the cluster.
+    /// The newest rules that all nodes know. For a definition from a backup, its release must have known them too.
+    rules: ExpressionRules,
+    /// True while a node may be in the cluster that knows only the first rules.
     is_mixed: bool,
     /// For each new foreign key: its position, and the name of the index to create for it.
     foreign: Vec<(usize, Option<String>)>,
@@ -46,12 +46,17 @@ fn one_auto_column() -> Error {
 
 impl Draft {
     pub fn of(def: TableDef, it: &Planner<'_>) -> Draft {
-        Draft {
-            def,
-            has_new_rules: it.has_new_rules() && !it.vars.client.loads_old_views,
-            is_mixed: !it.has_new_rules(),
-            ..Draft::default()
-        }
+        let agreed = ExpressionRules::at(it.store.agreed_versions(it.store.applied()).rules);
+        let of_source = match it.vars.client.backup_rules {
+            _ if it.vars.client.loads_old_views => ExpressionRules::First,
+            Some(version) => ExpressionRules::at(version),
+            None => ExpressionRules::NEWEST,
+        };
+        Draft { def, rules: agreed.min(of_source), is_mixed: !it.has_new_rules(), ..Draft::default() }
+    }
+
+    fn has_new_rules(&self) -> bool {
+        self.rules > ExpressionRules::First
     }
 
     pub fn column(&self, name: &str) -> Option<usize> {
@@ -109,7 +114,7 @@ impl Draft {
         self.def.checks.retain(|check| check.column != Some(at));
         for CheckSyntax { name: own, condition } in &syntax.checks {
             // As in MySQL, a CHECK belongs to the table. In older releases, one without a name belongs to its column.
-            let column = (own.is_none() && !self.has_new_rules).then(|| name.clone());
+            let column = (own.is_none() && !self.has_new_rules()).then(|| name.clone());
             self.expressions.push((column, Role::Check { name: own.clone() }, condition.clone()));
         }
         syntax
@@ -236,7 +241,7 @@ impl Draft {
             KeyKind::Primary => Err(refuse(3756, "HY000", "The primary key cannot be a functional index")),
             KeyKind::Fulltext => Err(refuse(3759, "HY000", "Fulltext functional index is not supported.")),
             KeyKind::Spatial => Err(refuse(3760, "HY000", "Spatial functional index is not supported.")),
-            _ if !self.has_new_rules => Err(not_agreed("a key on an expression")),
+            _ if !self.has_new_rules() => Err(not_agreed("a key on an expression")),
             _ => {
                 let text = self.stored(value, mode)?;
                 Ok(hidden::add(&mut self.def, text))
@@ -248,13 +253,10 @@ impl Draft {
     fn stored(&self, value: &Expression, mode: SqlMode) -> Result<String, Error> {
         let text = without_table(&value.stored(&self.def.columns), names::bare(&self.def.name));
         let text = crate::bind::stored::completed(&self.def, &text, mode);
-        match self.has_new_rules && !value.has_first_rules() {
-            true => Ok(format!("{SECOND_RULES}{text}")),
-            false if self.is_mixed && value.operators() > OLD_OPERATORS_MAX => {
-                Err(not_agreed("an expression of this length"))
-            }
-            false => Ok(text),
+        if self.is_mixed && value.operators() > OLD_OPERATORS_MAX {
+            return Err(not_agreed("an expression of this length"));
         }
+        Ok(self.rules.min(value.rules()).stored(&text))
     }
 
     fn foreign_key(
@@ -325,10 +327,10 @@ impl Draft {
     fn check_name(&self, named: &[String]) -> String {
         let (table, checks) =
             (names::bare(&self.def.name), self.def.checks.iter().filter(|check| check.column.is_none()));
-        let prefix = if self.has_new_rules { format!("{table}_chk_") } else { "CONSTRAINT_".to_owned() };
+        let prefix = if self.has_new_rules() { format!("{table}_chk_") } else { "CONSTRAINT_".to_owned() };
         let numbers =
             checks.clone().filter_map(|check| check.name.strip_prefix(&prefix)?.parse::<u32>().ok());
-        let last = u64::from(numbers.max().filter(|_| self.has_new_rules).unwrap_or(0));
+        let last = u64::from(numbers.max().filter(|_| self.has_new_rules()).unwrap_or(0));
         let taken = |name: &String| checks.clone().any(|check| check.name == *name) || named.contains(name);
         (last + 1..)
             .map(|n| format!("{prefix}{n}"))

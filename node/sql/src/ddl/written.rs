@@ -2,10 +2,10 @@
 //!
 //! Parsing the output gives the same definition again. Dumps rely on this.
 
-use crate::bind::stored::needs_first_rules;
+use crate::bind::stored::needed_rules;
 use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
-use crate::parse::complete::{FIRST_RULES, shown};
+use crate::parse::complete::shown;
 use crate::parse::stored::ACCESS;
 use crate::session::vars::Vars;
 use plait_store::value::geometry::SHAPES;
@@ -185,7 +185,10 @@ pub fn extra(def: &TableDef, at: usize) -> String {
 
 /// A stored expression as a statement defines it again.
 fn expression(def: &TableDef, text: &str) -> String {
-    if needs_first_rules(def, text) { format!("/*{FIRST_RULES}*/ {}", shown(text)) } else { shown(text) }
+    match needed_rules(def, text) {
+        Some(rules) => format!("/*{}*/ {}", rules.comment(), shown(text)),
+        None => shown(text),
+    }
 }
 
 fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {

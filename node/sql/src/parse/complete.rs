@@ -18,6 +18,7 @@ use crate::parse::dialect::{CONCAT, MySql, PLUS};
 use crate::parse::items::items;
 use crate::parse::joins::rewritten;
 use crate::parse::rows::is;
+use crate::parse::rules::ExpressionRules;
 use crate::parse::source::Places;
 use crate::parse::text::{KEPT, parser_of, whole};
 use sqlparser::parser::Parser;
@@ -39,13 +40,6 @@ pub struct Findings {
     pub named: BTreeMap<(Location, usize), String>,
 }
 
-/// The start of a table's expression that follows version 2 of the rules. Any other keeps the meaning that it had under
-/// version 1. This mark is never shown.
-pub const SECOND_RULES: &str = "/*2*/ ";
-
-/// The comment with which SHOW CREATE TABLE marks an expression that would mean something else under version 2.
-pub const FIRST_RULES: &str = "plait rules 1";
-
 /// Completes a stored expression.
 pub fn expression(text: &str, findings: &Findings) -> String {
     completed(text, findings, |p| drop(p.parse_expr()))
@@ -58,7 +52,7 @@ pub fn query(text: &str, findings: &Findings) -> String {
 
 /// A stored expression as it is shown. Older releases have stored `||`.
 pub fn shown(text: &str) -> String {
-    let text = text.strip_prefix(SECOND_RULES).unwrap_or(text);
+    let (_, text) = ExpressionRules::split(text);
     if text.contains("||") { expression(text, &Findings::default()) } else { text.to_owned() }
 }
 

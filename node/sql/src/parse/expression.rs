@@ -8,6 +8,7 @@ use crate::function::from_hex;
 use crate::parse::cursor::Cursor;
 use crate::parse::dialect::MySql;
 use crate::parse::rows::is;
+use crate::parse::rules::ExpressionRules;
 use crate::parse::text::{parser_of, refused};
 use plait_store::{Column, Error};
 use sqlparser::ast;
@@ -21,13 +22,13 @@ use std::sync::Arc;
 /// The tree is in an `Arc`, whose destructor is compiled once. With a `Box`, each crate that drops an answer of this one
 /// would compile the destructors of all the parser's types.
 #[derive(Debug, Clone)]
-pub struct Expression(pub Arc<ast::Expr>, Vec<TokenWithSpan>, bool);
+pub struct Expression(pub Arc<ast::Expr>, Vec<TokenWithSpan>, Option<ExpressionRules>);
 
 pub fn expression(p: &mut Parser<'_>) -> Result<Expression, Error> {
-    let is_marked = crate::parse::text::marks_first_rules(&p.token_at(p.index()).token);
-    let first = p.index() + usize::from(is_marked);
+    let rules = ExpressionRules::of_comment(&p.token_at(p.index()).token);
+    let first = p.index() + usize::from(rules.is_some());
     let tree = p.parse_expr().map_err(refused)?;
-    Ok(Expression(Arc::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect(), is_marked))
+    Ok(Expression(Arc::new(tree), (first..p.index()).map(|at| p.token_at(at).clone()).collect(), rules))
 }
 
 /// An expression in parentheses.
@@ -74,9 +75,9 @@ impl Expression {
         out
     }
 
-    /// Returns whether a dump has marked the expression as one that follows version 1 of the rules.
-    pub fn has_first_rules(&self) -> bool {
-        self.2
+    /// The rules with which a dump has marked the expression, or else the newest.
+    pub fn rules(&self) -> ExpressionRules {
+        self.2.unwrap_or(ExpressionRules::NEWEST)
     }
 
     /// Number of operators, or somewhat more.

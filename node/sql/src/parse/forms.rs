@@ -30,6 +30,13 @@ pub fn prefix(p: &mut Parser<'_>) -> Option<Parsed> {
         Token::LParen if is_quantified(p) && opens_union(p, p.index() - 1) => {
             return Some(p.parse_query().map(Expr::Subquery));
         }
+        // The library would first try to read a type, and print the whole literal into the error of that attempt.
+        Token::SingleQuotedString(_)
+        | Token::DoubleQuotedString(_)
+        | Token::NationalStringLiteral(_)
+        | Token::HexStringLiteral(_) => {
+            return Some(p.parse_value().map(Expr::Value));
+        }
         Token::ExclamationMark => |p| not(p.parse_subexpr(TIGHTEST)?),
         Token::DoubleExclamationMark => |p| not(not(p.parse_subexpr(TIGHTEST)?)?),
         Token::Word(word) if word.quote_style.is_none() && p.peek_nth_token_ref(1).token != Token::Period => {

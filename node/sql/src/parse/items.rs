@@ -37,6 +37,11 @@ const ENDS: &[&str] = &[
 /// Maximum length of a column's name, in characters. MySQL cuts a longer text too.
 const NAME_CHARS_MAX: usize = 255;
 
+/// The name of a column that is named after this text.
+pub fn label(text: &str) -> String {
+    text.chars().take(NAME_CHARS_MAX).collect()
+}
+
 /// The texts of the items of each SELECT, by the position of that word. A list of plain columns needs none.
 pub fn texts(tokens: &[TokenWithSpan], source: &Source) -> Vec<(Location, Vec<String>)> {
     let (mut all, places) = (Vec::new(), std::cell::LazyCell::new(|| source.places()));
@@ -53,9 +58,7 @@ pub fn texts(tokens: &[TokenWithSpan], source: &Source) -> Vec<(Location, Vec<St
             continue;
         }
         let text = |item: &&[TokenWithSpan]| match (item.first(), item.last()) {
-            (Some(first), Some(last)) => {
-                places.between(first.span.start, last.span.end).chars().take(NAME_CHARS_MAX).collect()
-            }
+            (Some(first), Some(last)) => label(places.between(first.span.start, last.span.end)),
             _ => String::new(),
         };
         all.push((select.span.start, items.iter().map(text).collect()));

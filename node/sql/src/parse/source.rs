@@ -80,7 +80,7 @@ pub struct Places<'s> {
 
 impl<'s> Places<'s> {
     pub fn new(sql: &'s str) -> Places<'s> {
-        let ends = sql.bytes().enumerate().filter(|(_, byte)| *byte == b'\n').map(|(at, _)| at + 1);
+        let ends = sql.match_indices('\n').map(|(at, _)| at + 1);
         Places { sql, lines: std::iter::once(0).chain(ends).collect(), last: Cell::default() }
     }
 
@@ -92,7 +92,10 @@ impl<'s> Places<'s> {
             (last_line, last_column, at) if last_line == line && last_column <= column => (last_column, at),
             _ => (0, *begin),
         };
-        let at = self.sql[begin..].char_indices().nth(column - skipped).map(|(at, _)| begin + at);
+        // `Chars` skips many characters at a time, and `CharIndices` does not.
+        let mut rest = self.sql[begin..].chars();
+        let at =
+            rest.nth(column - skipped).map(|found| self.sql.len() - rest.as_str().len() - found.len_utf8());
         at.inspect(|at| self.last.set((line, column, *at))).unwrap_or(self.sql.len())
     }
 

@@ -4,15 +4,15 @@
 //! keeps chains of operators shallow. This module measures the chains that are left before parsing.
 
 use crate::parse::blocks::statement_length;
-use crate::parse::complete::FIRST_RULES;
 use crate::parse::dialect::MySql;
 use crate::parse::escapes::without_c_escapes;
+use crate::parse::rules::ExpressionRules;
 pub use crate::parse::source::Source;
 use crate::parse::source::versioned;
 use plait_store::Error;
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Whitespace, Word};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer, Word};
 
 /// Maximum number of set operators in a statement, which each add a level to its tree. A long run of one UNION counts
 /// as far fewer.
@@ -76,7 +76,7 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
     let mut after_parenthesis = false;
     tokens.retain(|TokenWithSpan { token, .. }| {
         let is_first = std::mem::replace(&mut after_parenthesis, *token == Token::LParen);
-        !matches!(token, Token::Whitespace(_)) || is_first && marks_first_rules(token)
+        !matches!(token, Token::Whitespace(_)) || is_first && ExpressionRules::of_comment(token).is_some()
     });
     for TokenWithSpan { token, .. } in &mut tokens {
         match token {
@@ -95,11 +95,6 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
         }
     }
     Ok((tokens, Source(sql.into())))
-}
-
-/// Returns whether this is the comment [`FIRST_RULES`], which is the only one that stays among the tokens.
-pub fn marks_first_rules(token: &Token) -> bool {
-    matches!(token, Token::Whitespace(Whitespace::MultiLineComment(text)) if text == FIRST_RULES)
 }
 
 /// A parser for these tokens.

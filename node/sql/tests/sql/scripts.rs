@@ -9,7 +9,9 @@
 
 mod costs;
 mod flat;
+mod json_comparisons;
 mod kept;
+mod names;
 mod numbers;
 mod older;
 mod pairs;
