@@ -7,6 +7,7 @@
 pub mod channel;
 pub mod cores;
 pub mod doors;
+pub mod forwarded;
 pub mod local;
 pub mod login;
 pub mod meter;

@@ -150,6 +150,27 @@ fn the_drivers_of_python_work() {
     cluster.down();
 }
 
+#[test]
+fn the_host_of_an_account_is_that_of_the_client_behind_the_proxy() {
+    if !python("pymysql") {
+        return;
+    }
+    let cluster = Cluster::up("client-hosts");
+    script(&cluster, "hosts", include_str!("clients/hosts.py"));
+
+    // A fault that never fires keeps a tap on each connection.
+    cluster.plait(&["aim", "refused", "TRUNCATE"]).ok();
+    script(&cluster, "hosts with a tap", include_str!("clients/hosts.py"));
+
+    // The nodes of older releases lack this socket.
+    for node in 1..=3 {
+        std::fs::remove_file(cluster.dir().join(format!("run/n{node}.proxy"))).expect("each node has one");
+    }
+    let login = "pymysql.connect(port=PORT1 - 5, user='plait', password='plait', host='127.0.0.1', bind_address='127.0.9.1')";
+    script(&cluster, "older nodes", &format!("import pymysql\n{login}\nprint('all is well')"));
+    cluster.down();
+}
+
 /// With `galera_compat` the anomalies of Galera appear. Without it they do not.
 #[test]
 fn galeras_anomalies_appear_when_they_are_asked_for() {

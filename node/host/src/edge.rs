@@ -38,6 +38,7 @@ pub struct Shared<'a> {
     pub replica_places: std::sync::Arc<places::Places>,
     /// Present if the SQL door offers TLS.
     pub sql_tls: Option<tokio_rustls::TlsAcceptor>,
+    pub sql_addresses: mysql::addresses::ClientAddresses,
     /// Present if the other nodes are on other machines.
     pub tunnels: Option<std::sync::Arc<crate::peers::Tunnels>>,
     pub cuts: std::sync::Arc<crate::shim::Cuts>,

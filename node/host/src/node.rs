@@ -21,8 +21,8 @@ use crate::task;
 use plait_base::Outlined;
 use plait_base::{Budget, Now, Slot};
 use plait_proto::admin::v1::admin_server::AdminServer;
-use plait_proto::doors;
 use plait_proto::peer::v1::peer_server::PeerServer;
+use plait_proto::{doors, forwarded, local};
 use plait_replica::{Boot, CacheMode, Lane, OpenError, QUEUE_PARTS, Replica};
 use std::sync::Arc;
 use tokio::runtime::Handle;
@@ -72,6 +72,8 @@ pub fn doors(config: &Config) -> (Doors, Queued) {
 struct Sockets<N: Net> {
     peers: Door<N>,
     admin: Option<Door<N>>,
+    /// Here the SQL proxy names its clients.
+    proxy: Option<Door<N>>,
     tunnel: Option<(Door<N>, plait_proto::tunnel::Acceptor)>,
     /// The doors for clients, by their names in [`plait_proto::doors`].
     clients: Vec<(&'static str, Door<N>)>,
@@ -94,6 +96,13 @@ impl<N: Net> Sockets<N> {
             "" => None,
             at => Some(open(at, "admin", host.connections_max["http"]).await?),
         };
+        let proxy = match config.listen.admin.strip_prefix(local::SCHEME) {
+            None => None,
+            Some(admin) => {
+                let at = format!("{}{}", local::SCHEME, forwarded::socket(admin.as_ref()).display());
+                Some(open(&at, "admin", STRANGERS_MAX).await?)
+            }
+        };
         let tunnel = match config.listen.tunnel.as_str() {
             "" => None,
             at => Some((open(at, "tunnel", STRANGERS_MAX).await?, edge::tunnel::acceptor(&config.tls)?)),
@@ -109,7 +118,7 @@ impl<N: Net> Sockets<N> {
             }
             clients.push((door.name, socket));
         }
-        Ok(Sockets { peers: peers.for_known(host.greeting_timeout), admin, tunnel, clients })
+        Ok(Sockets { peers: peers.for_known(host.greeting_timeout), admin, proxy, tunnel, clients })
     }
 }
 
@@ -190,6 +199,7 @@ pub async fn run_with<N: Net>(
         files: &shared_files,
         replica_places: edge::places::Places::shared(config.host.connections_max["replica"]),
         sql_tls,
+        sql_addresses: Default::default(),
         tunnels: peer.tunnels.clone(),
         cuts: shim.cuts(),
         lines: lines.clone(),
@@ -358,6 +368,9 @@ fn serve<N: Net>(
         };
         let api = FilesApi { files: shared.files.clone(), users: None }.service(host.grpc_message_bytes_max);
         serve_routes(server(host, None).add_service(AdminServer::new(admin)).add_service(api), door, tasks);
+    }
+    if let Some(door) = sockets.proxy {
+        crate::task::spawn_in(tasks, shared.sql_addresses.clone().serve(door));
     }
     for (name, door) in sockets.clients {
         edge::serve(name, shared, door, tasks);

@@ -8,6 +8,7 @@
 //! part. So a client that stops reading holds only one part in memory, and is disconnected after
 //! `net_write_timeout`.
 
+pub mod addresses;
 mod columns;
 mod files;
 mod kill;
@@ -26,6 +27,7 @@ use crate::lines::{Lines, SLOW_LOG};
 use crate::net::Net;
 use crate::sys;
 use crate::task;
+use addresses::{ClientAddresses, PendingAddress};
 use columns::{Shape, column};
 use kill::Kill;
 
@@ -37,6 +39,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::task::{Poll, ready};
@@ -71,7 +74,11 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let Config { cluster, slot, sql, host, data_dir, .. } = shared.config;
     let plain = MysqlDoor::new(shared.doors.clone(), (*cluster, *slot), sql, host);
     let slow_log = shared.lines.clone().map(|lines| (lines, data_dir.join(SLOW_LOG)));
-    task::spawn_in(tasks, MysqlDoor { tls: shared.sql_tls.clone(), slow_log, ..plain }.serve(door));
+    let addresses = shared.sql_addresses.clone();
+    task::spawn_in(
+        tasks,
+        MysqlDoor { tls: shared.sql_tls.clone(), slow_log, addresses, ..plain }.serve(door),
+    );
 }
 
 /// The server's side of TLS. `None` if it is off.
@@ -88,6 +95,7 @@ pub struct MysqlDoor {
     collation: store::Collation,
     users: BTreeMap<String, Stored>,
     brake: Brake,
+    addresses: ClientAddresses,
     tls: Option<TlsAcceptor>,
     slow_log: Option<(Lines, std::path::PathBuf)>,
     /// Permits for the files of LOAD DATA.
@@ -116,6 +124,7 @@ impl MysqlDoor {
             collation: sql.collation,
             users,
             brake: Brake::default(),
+            addresses: ClientAddresses::default(),
             tls: None,
             slow_log: None,
             files: Semaphore::new(files::FILES_MAX),
@@ -157,7 +166,7 @@ impl MysqlDoor {
             let shared = shared.clone();
             task::spawn(async move {
                 let end = place.end();
-                let client = Talk::new(shared, stream, from.ip().to_string(), place);
+                let client = Talk::new(shared, stream, from.ip(), place);
                 let ended = tokio::select! {
                     biased;
                     ended = client.run() => ended,
@@ -180,6 +189,8 @@ struct Talk<S> {
     shared: Arc<MysqlDoor>,
     stream: Socket<S>,
     host: String,
+    /// Present until the first login, which takes `host` from it.
+    address: Option<PendingAddress>,
     place: Place,
     conn: Connection,
     out: Vec<u8>,
@@ -247,7 +258,7 @@ impl<S> Drop for Talk<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
-    fn new(shared: Arc<MysqlDoor>, stream: S, host: String, place: Place) -> Talk<S> {
+    fn new(shared: Arc<MysqlDoor>, stream: S, peer: IpAddr, place: Place) -> Talk<S> {
         let mut salt = [0; 20];
         sys::random(&mut salt);
         let packet_bytes_max = shared.packet_bytes_max;
@@ -256,10 +267,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         let conn = Connection::open_offering(hello, shared.tls.is_some(), &mut out);
         let (to, answers) = mpsc::unbounded_channel();
         let patience = shared.patience;
+        let address = Some(shared.addresses.register(&out, peer));
         Talk {
             shared,
             stream: Socket::Plain(stream),
-            host,
+            host: peer.to_string(),
+            address,
             place,
             conn,
             out,

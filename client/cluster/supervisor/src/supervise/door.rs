@@ -21,10 +21,12 @@ use crate::task::spawn_local;
 use plait_aim::sql::Begun;
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
+use plait_proto::forwarded;
 use plait_proto::relay::{Carried, Relay, buffer_bytes};
+use plait_wire::mysql::follow::packet_bytes;
 use routes::Routes;
 use std::cell::{Cell, RefCell};
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Poll;
@@ -312,11 +314,12 @@ impl Open {
             return relay.carry(client, node, is_ended, deadline).await;
         }
         // In SQL the node speaks first. Until then the client can go to another one.
-        let (mut routes, mut first) = (self.routes.subscribe(), [0]);
+        let mut routes = self.routes.subscribe();
+        let Ok(from) = client.peer_addr() else { return Ok(Carried::Left) };
         tokio::select! {
             biased;
             () = std::future::ready(()), if self.service() == plait_aim::Service::Cache => {}
-            greeted = timeout_at(deadline, node.peek(&mut first)) => if !matches!(greeted, Ok(Ok(1..))) {
+            greeted = timeout_at(deadline, self.introduce(from.ip(), &node, slot)) => if !matches!(greeted, Ok(Ok(()))) {
                 return Ok(Carried::Refused);
             },
             _ = routes.wait_for(|routes| routes.main.is_some_and(|main| main != slot)), if !self.is_for_second_run() => {
@@ -338,6 +341,20 @@ impl Open {
             carried = carry => carried,
             () = is_ended => Ok(Carried::Closed),
         }
+    }
+
+    /// Waits for the greeting of SQL, and leaves it unread. Then tells the node the address of the client.
+    async fn introduce(&self, client: IpAddr, node: &TcpStream, slot: Slot) -> std::io::Result<()> {
+        let mut bytes = vec![0; forwarded::GREETING_BYTES_MAX];
+        let arrived = node.peek(&mut bytes).await?;
+        // A server writes its greeting at once, so it arrives whole.
+        let length = packet_bytes(&bytes[..arrived]).ok_or(std::io::ErrorKind::UnexpectedEof)?;
+        if client == node.local_addr()?.ip() || self.real().is_some() {
+            return Ok(());
+        }
+
+        let socket = forwarded::socket(&self.supervisor.read().place.admin_socket(slot));
+        forwarded::send(&socket, client, &bytes[..length]).await
     }
 
     /// Copies bytes until both sides have closed, or until a tap is wanted and can take over.

@@ -46,6 +46,10 @@ impl Account {
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
     pub(super) async fn login(&mut self, login: Login) -> io::Result<()> {
+        if let Some(address) = self.address.take() {
+            self.host = address.settle().to_string();
+        }
+
         self.shared.brake.pause().await;
         let account = match self.shared.users.get(&login.user) {
             Some(password) => Ok(Some(Account {
@@ -124,6 +128,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             patience: self.shared.patience,
             connections_max: self.shared.places.clients_max(),
             loads_old_views: false,
+            backup_rules: None,
             slow_log: self.shared.slow_log.iter().map(|(_, path)| path.display().to_string()).collect(),
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
