@@ -6,6 +6,7 @@
 
 mod attributes;
 mod bad;
+mod bookings;
 mod checkpoints;
 mod draw;
 pub mod fields;
@@ -175,6 +176,9 @@ pub struct LimitsPlan {
     /// If set, each node's budget for its memory. Only the fault `low_memory` uses any of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub budget_bytes: Option<u64>,
+    /// If false, transactions do not wait for the locked rows of other nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub row_queues: Option<bool>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -214,6 +218,7 @@ impl LimitsPlan {
             proposals_max: None,
             busy_per_mille: None,
             budget_bytes: None,
+            row_queues: None,
         }
     }
 

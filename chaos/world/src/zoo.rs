@@ -234,6 +234,14 @@ impl Bug {
                 | store::Bug::WriteSeesSnapshot
                 | store::Bug::GapNotLocked,
             ) => "gaps",
+            Bug::Store(
+                store::Bug::LockLeavesNoMark
+                | store::Bug::WriteIgnoresMarks
+                | store::Bug::IndexGapIgnored
+                | store::Bug::SnapshotOlderThanLock
+                | store::Bug::ReaderNotCertified
+                | store::Bug::ImportForgetsMarks,
+            ) => "bookings",
             Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(
@@ -297,6 +305,12 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::NewRowPassedOver => &["missed", "gaps"],
         S::MissedKeyNotCertified => &["missed"],
         S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
+        S::LockLeavesNoMark
+        | S::WriteIgnoresMarks
+        | S::IndexGapIgnored
+        | S::SnapshotOlderThanLock
+        | S::ReaderNotCertified => &["exclusion"],
+        S::ImportForgetsMarks => &["chain", "state"],
         S::FailedStatementStays
         | S::VictimStaysOpen
         | S::ResetKeepsTransaction

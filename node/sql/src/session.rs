@@ -317,7 +317,7 @@ impl Session {
         };
         own.into_iter()
             .chain(&self.txn)
-            .map(|txn| txn.bytes().max(txn.replaced_bytes()))
+            .map(|txn| txn.bytes().max(txn.replaced_bytes()).max(txn.locks_bytes()))
             .any(|bytes| bytes / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
             || self.holds_much()
     }

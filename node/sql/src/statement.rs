@@ -149,9 +149,8 @@ impl Statement {
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
-        if writes {
-            env.writes();
-        }
+        env.lock_sources(&parsed.syntax.what);
+        env.lock_subqueries(&parsed.syntax.what);
         // A locking read may have to run again, so it is not sent in parts.
         let part_bytes = if compiled.needs.locking == Locking::None { env.vars.client.part_bytes } else { 0 };
         let run = Run::new(Arc::clone(parsed), compiled, part_bytes, env)?;

@@ -87,7 +87,7 @@ impl Store {
         cells.extend(add.stamps.iter().cloned());
         cells.sort_by_key(|(at, _)| *at);
         let change = RowChange::Update { before: row::hash(&before), cells };
-        let row = RowOp { table: 0, key: add.key.clone(), read_at: self.newest, change };
+        let row = RowOp::new(0, add.key.clone(), self.newest, change);
         let tables = vec![(add.table, add.schema_version)];
         let set = WriteSet { read_at: self.newest, tables, ..WriteSet::default() };
         self.write(&set, &row, seqno);

@@ -14,6 +14,7 @@
 //! here would stop the healthy nodes instead.
 
 use crate::alter::{Altering, admitted};
+use crate::certify::locks::LockCursor;
 use crate::definition::TableDef;
 use crate::error::Error;
 use crate::key::Key;
@@ -23,7 +24,7 @@ use crate::stored::{Body, Version};
 use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
-use crate::{catalogue, index, key, op, row, zoo};
+use crate::{catalogue, index, key, lock_marks, op, row, zoo};
 use plait_base::{Bytes, Digest, ProposalId, Seqno, Slot};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,6 +41,7 @@ pub(crate) struct Work {
     at: usize,
     /// Key at which the scan of the current range resumes; `None` at the start of the range.
     from: Option<Key>,
+    lock: LockCursor,
     /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
     /// Length of the encoded write-set; `None` if it came in pieces.
@@ -59,7 +61,9 @@ enum Stage {
     Rows,
     Reads,
     Ranges,
+    Locks,
     Write,
+    Marks,
     Purge,
 }
 
@@ -95,6 +99,7 @@ impl Store {
             stage: Stage::Rows,
             at: 0,
             from: None,
+            lock: LockCursor::default(),
             taken: BTreeSet::new(),
             length: Some(bytes.len()),
             pieces: Default::default(),
@@ -216,6 +221,7 @@ impl Store {
                 Stage::Rows | Stage::Write => set.rows.len(),
                 Stage::Reads => set.reads.len(),
                 Stage::Ranges => set.ranges.len(),
+                Stage::Locks | Stage::Marks => set.locks.len(),
                 Stage::Purge => unreachable!("the loop ends there"),
             };
             if work.at == length {
@@ -223,14 +229,16 @@ impl Store {
                 work.stage = match work.stage {
                     Stage::Rows => Stage::Reads,
                     Stage::Reads => Stage::Ranges,
-                    Stage::Ranges => match work.growth.map(|growth| self.admit_write_set(&set, growth)) {
+                    Stage::Ranges => Stage::Locks,
+                    Stage::Locks => match work.growth.map(|growth| self.admit_write_set(&set, growth)) {
                         Some(Err(error)) => {
                             work.refuse(error);
                             break;
                         }
                         _ => Stage::Write,
                     },
-                    Stage::Write | Stage::Purge => {
+                    Stage::Write => Stage::Marks,
+                    Stage::Marks | Stage::Purge => {
                         work.rule(Ok(Verdict::done(work.seqno)));
                         break;
                     }
@@ -241,6 +249,7 @@ impl Store {
                 Stage::Rows => {
                     *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     self.certify_row(&set, work.at, origin)
+                        .and_then(|()| self.certify_row_lock(&set, &set.rows[work.at]))
                         .and_then(|()| self.certify_unique(&set, work.at, &mut work.taken, budget))
                         .map(|()| {
                             work.growth = work.growth.map(|sum| sum + self.growth(&set, &set.rows[work.at]))
@@ -251,10 +260,22 @@ impl Store {
                     let read = &set.reads[work.at];
                     if zoo::on(Bug::ReadKeysDropped) { Ok(()) } else { self.certify_read(&set, read, origin) }
                 }
-                Stage::Ranges => match self.certify_range(&set, work.at, &mut work.from, origin, budget) {
-                    Some(certified) => certified,
-                    None => break,
-                },
+                Stage::Ranges => {
+                    match self.certify_range(&set, &set.ranges[work.at], &mut work.from, origin, budget) {
+                        Some(certified) => certified,
+                        None => break,
+                    }
+                }
+                Stage::Locks => {
+                    match self.certify_lock(&set, &set.locks[work.at], &mut work.lock, origin, budget) {
+                        Some(certified) => certified,
+                        None => break,
+                    }
+                }
+                Stage::Marks => {
+                    work.at += self.leave_mark(&set, work.at, work.seqno, budget);
+                    continue;
+                }
                 Stage::Write => {
                     *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     if work.at == 0 {
@@ -298,7 +319,7 @@ impl Store {
     }
 
     /// Checks a write-set as far as possible without looking at rows.
-    fn admit(&self, set: &WriteSet, seqno: Seqno) -> Result<(), Error> {
+    pub(crate) fn admit(&self, set: &WriteSet, seqno: Seqno) -> Result<(), Error> {
         for (id, schema_version) in &set.tables {
             // Treat a dropped table as missing. Only some nodes may still have it in memory, and all nodes must reach the
             // same verdict.
@@ -383,7 +404,7 @@ impl Store {
                 self.superseded.push_back((seqno, id, Key::from(key)));
             }
             None => {
-                assert!(!gone, "a delete was certified against a row");
+                assert!(!gone || info.name() == lock_marks::TABLE, "a delete was certified against a row");
                 table.rows.insert(key, version);
             }
         }
@@ -569,7 +590,11 @@ impl Work {
     /// Frees a write-set that came in pieces, because that is too long for one step. Returns true once it is empty.
     fn free(&mut self, budget: &mut u32) -> bool {
         let (Op::WriteSet(set), None) = (&mut self.op, self.length) else { return true };
-        while set.rows.pop().is_some() | set.reads.pop().is_some() | self.taken.pop_last().is_some() {
+        while set.rows.pop().is_some()
+            | set.reads.pop().is_some()
+            | set.locks.pop().is_some()
+            | self.taken.pop_last().is_some()
+        {
             *budget = budget.saturating_sub(1);
             if *budget == 0 {
                 return false;

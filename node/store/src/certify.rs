@@ -4,10 +4,12 @@
 //! entries of old versions on one node and not on another; certification ignores them and compares newest versions.
 //! Not here: writing the rows (`apply`).
 
+pub(crate) mod locks;
+
 use crate::apply::{PRIMARY, duplicate};
 use crate::error::Error;
 use crate::key::Key;
-use crate::op::{ReadKey, RowChange, RowOp, WriteSet};
+use crate::op::{ReadKey, ReadRange, RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::stored::Entry;
 use crate::table::{Table, TableInfo};
@@ -98,12 +100,11 @@ impl Store {
     pub(crate) fn certify_range(
         &self,
         set: &WriteSet,
-        at: usize,
+        range: &ReadRange,
         from: &mut Option<Key>,
         origin: Slot,
         budget: &mut u32,
     ) -> Option<Result<(), Error>> {
-        let range = &set.ranges[at];
         let table = &self.tables[&set.tables[range.table].0];
         if range.index.is_some_and(|at| at >= table.indexes.len()) {
             let why = "a write-set read through a key that its table has not got".to_owned();
@@ -119,7 +120,7 @@ impl Store {
             (Bound::Included(lo) | Bound::Excluded(lo), Bound::Excluded(hi)) => lo >= hi,
             _ => false,
         };
-        if empty || zoo::on(Bug::RangesDropped) {
+        if empty || table.changed <= range.read_at || zoo::on(Bug::RangesDropped) {
             return Some(Ok(()));
         }
         if let Some(at) = range.index {

@@ -99,7 +99,7 @@ impl Store {
             let current = table.heads.iter().rposition(|head| head.seqno <= oldest).unwrap_or(0);
             table.heads.drain(..current);
         }
-        false
+        self.lock_marks.collect(self.horizon, budget)
     }
 
     /// Lets incremental exports omit removals with a seqno of at most `through`. The previous checkpoint already

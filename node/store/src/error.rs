@@ -9,16 +9,12 @@ use plait_base::{Outcome, ProposalId, Seqno};
 pub enum Error {
     /// Another transaction wrote `key` after this transaction read it. Nothing was written; retry the
     /// transaction.
-    #[error(
-        "row {key} of {} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again",
-        names::shown(.table)
-    )]
+    #[error("{}; begin the transaction again", conflict_text(table, key, *read_at, *winner))]
     Conflict { table: String, key: String, read_at: Seqno, winner: Seqno },
     /// A write or a locking read has met a row that is newer than the transaction's snapshot, and the snapshot could not
     /// move. Nothing was written; retry the transaction.
     #[error(
-        "row {key} of {} was written at seqno {winner}, after this transaction read at {read_at}; begin the transaction again, or SET innodb_snapshot_isolation = OFF to act on the newer row",
-        names::shown(.table)
+        "{}; begin the transaction again, or SET innodb_snapshot_isolation = OFF to act on the newer row", conflict_text(table, key, *read_at, *winner)
     )]
     NewerRow { table: String, key: String, read_at: Seqno, winner: Seqno },
     /// The transaction cannot be certified, because its snapshot is older than the oldest retained tombstone.
@@ -106,6 +102,18 @@ pub enum Error {
         "the outcome of transaction {id} is not known: it may have been committed or may yet be; look before trying again"
     )]
     Unknown { id: ProposalId },
+}
+
+/// The end of a conflict's key if the winner has only locked that row. Verdicts contain it, so it is part of the rules.
+pub(crate) const LOCKED: &str = " (locked)";
+
+fn conflict_text(table: &str, key: &str, read_at: Seqno, winner: Seqno) -> String {
+    let table = names::shown(table);
+    let event = match key.strip_suffix(LOCKED) {
+        Some(key) => format!("row {key} of {table} was locked by a transaction that committed"),
+        None => format!("row {key} of {table} was written"),
+    };
+    format!("{event} at seqno {winner}, after this transaction read at {read_at}")
 }
 
 impl Error {

@@ -376,6 +376,7 @@ impl Importer {
         }
         store.refer();
         store.count_memory();
+        store.index_marks();
         Ok(store)
     }
 }

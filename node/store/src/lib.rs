@@ -30,6 +30,7 @@ mod ids;
 pub mod index;
 pub mod key;
 mod layout;
+mod lock_marks;
 pub mod memory;
 pub mod named;
 pub mod names;

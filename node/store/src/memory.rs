@@ -116,12 +116,13 @@ impl Table {
 }
 
 impl crate::Txn {
-    /// The memory that the transaction's writes need on its node, at the most.
+    /// The memory that the transaction's writes and locks need on its node, at the most.
     pub fn memory_bytes(&self) -> u64 {
         let rows = self.written().map(|(_, rows)| rows).sum::<u64>();
         self.bytes() * WRITTEN_COPIES
             + self.replaced_bytes()
             + self.auxiliary_bytes()
+            + self.locks_bytes()
             + rows * WRITTEN_ROW_BYTES
     }
 }
@@ -147,7 +148,8 @@ impl Store {
     pub fn old_bytes(&self) -> u64 {
         let older = self.tables.values().map(|table| table.rows.older_bytes());
         let dropped = self.dropped.iter().map(|(_, id)| self.tables[id].allocated_bytes());
-        older.chain(dropped).sum::<u64>() + (self.garbage() + self.tombstones()) as u64 * GARBAGE_BYTES
+        let lists = (self.garbage() + self.tombstones()) as u64 * GARBAGE_BYTES;
+        older.chain(dropped).sum::<u64>() + lists + self.marks_bytes()
     }
 
     /// The lowest seqno that frees some of [`old_bytes`](Store::old_bytes) once no snapshot is older.

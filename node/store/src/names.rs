@@ -30,7 +30,7 @@ pub fn bare(stored: &str) -> &str {
 
 /// Returns whether the store keeps this table for itself. No client sees such a table.
 pub fn is_hidden(stored: &str) -> bool {
-    stored == named::TABLE || stored == objects::TABLE || stored == crate::pieces::TABLE
+    [named::TABLE, objects::TABLE, crate::pieces::TABLE, crate::lock_marks::TABLE].contains(&stored)
 }
 
 /// Rewrites each stored name in a message as `database.table`.

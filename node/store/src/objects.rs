@@ -210,7 +210,7 @@ impl Store {
         let info = self.table(table, seqno).expect("the caller has created it");
         let set = WriteSet { tables: vec![(info.id, info.schema_version)], ..WriteSet::default() };
         let change = row.map_or(RowChange::Delete { before: 0 }, |row| RowChange::Insert(row.into()));
-        self.write(&set, &RowOp { table: 0, key: key.into(), read_at: seqno, change }, seqno);
+        self.write(&set, &RowOp::new(0, key.into(), seqno, change), seqno);
     }
 
     /// Lists the tables of a database. Fails if a table of another database refers to one of them.

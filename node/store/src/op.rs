@@ -10,6 +10,7 @@ use crate::definition::encode::{read_table_def, table_def};
 use crate::objects::Edit;
 use crate::row;
 use crate::table::TableId;
+use crate::txn::locks::KeySpace;
 use crate::value::Value;
 use crate::versions::Versions;
 use plait_base::codec::{Error, Reader, Writer};
@@ -21,12 +22,13 @@ const VERSION: u8 = 2;
 /// Version of the rules that compute replicated state from values: casts (`value::convert`), defaults, and
 /// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory. From version 3 on, an ALTER
 /// converts with the code of INSERT, in its session's time zone. From version 4 on, the limit also counts parsed definitions
-/// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0.
+/// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0. From version 5 on, a
+/// write-set names its locks.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 4;
+pub const RULES: u16 = 5;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 
@@ -116,6 +118,10 @@ pub struct WriteSet {
     pub rows: Vec<RowOp>,
     pub reads: Vec<ReadKey>,
     pub ranges: Vec<ReadRange>,
+    /// The locks on rows and gaps that the transaction has not changed. Each leaves a mark.
+    pub locks: Vec<HeldLock>,
+    /// True if `rows` and `locks` are also certified against the marks of other transactions.
+    pub checks_marks: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,7 +131,16 @@ pub struct RowOp {
     pub key: Bytes,
     /// Snapshot in which the transaction read this key before writing it.
     pub read_at: Seqno,
+    /// Position at which the transaction locked the row. It is encoded only with [`WriteSet::checks_marks`].
+    pub locked_at: Seqno,
     pub change: RowChange,
+}
+
+impl RowOp {
+    /// A change of a row that was locked when it was read.
+    pub fn new(table: usize, key: Bytes, read_at: Seqno, change: RowChange) -> RowOp {
+        RowOp { table, key, read_at, locked_at: read_at, change }
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -160,6 +175,23 @@ pub struct ReadRange {
     pub read_at: Seqno,
 }
 
+/// A lock that a transaction has held until its commit.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HeldLock {
+    pub kind: LockKind,
+    /// The locked keys. Their `read_at` is the position at which the lock was taken.
+    pub keys: ReadRange,
+}
+
+/// The numbers are part of the log and of the stored marks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockKind {
+    Shared = 1,
+    Exclusive = 2,
+    /// Keeps new keys out of the range.
+    Gap = 3,
+}
+
 /// The kind and size of an operation, for people who watch the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Summary {
@@ -176,7 +208,7 @@ impl Op {
     pub fn summary(bytes: &Bytes) -> Option<Summary> {
         let mut r = Reader::new(bytes);
         match (r.u8().ok()?, r.u8().ok()?) {
-            (VERSION, 1) => {
+            (VERSION, 1 | 25) => {
                 let (_read_at, tables) = (r.varint().ok()?, small(&mut r, "tables").ok()?);
                 let mut list = r.clone();
                 (0..2 * u64::from(tables)).try_for_each(|_| r.varint().map(|_| ())).ok()?;
@@ -196,7 +228,7 @@ impl Op {
         let mut w = Writer::new();
         w.u8(VERSION);
         match self {
-            Op::WriteSet(set) => set.encode(w.u8(1)),
+            Op::WriteSet(set) => set.encode(w.u8(if set.names_locks() { 25 } else { 1 })),
             Op::Create(def) => table_def(w.u8(2).u16(Versions::FIRST.rules), def),
             Op::Drop(Drop { name, if_exists, along, unchecked, view }) => {
                 w.u8(3).str(name).bool(*if_exists).varint(along.len() as u64);
@@ -294,7 +326,7 @@ impl Op {
             other => return Err(Error::Format(other.into())),
         }
         let op = match r.u8()? {
-            1 => Op::WriteSet(WriteSet::decode(&mut r, bytes)?),
+            kind @ (1 | 25) => Op::WriteSet(WriteSet::decode(&mut r, bytes, kind == 25)?),
             2 => {
                 r.u16()?;
                 Op::Create(read_table_def(&mut r)?)
@@ -385,6 +417,23 @@ pub(crate) fn small(r: &mut Reader<'_>, what: &'static str) -> Result<u32, Error
 }
 
 impl WriteSet {
+    /// Returns whether it needs the encoding that rules 5 have added.
+    fn names_locks(&self) -> bool {
+        !self.locks.is_empty() || self.checks_marks
+    }
+
+    pub(crate) fn space(&self, lock: &HeldLock) -> KeySpace {
+        (self.tables[lock.keys.table].0, lock.keys.index)
+    }
+
+    /// The position of a table in `tables`, to which it is added if necessary.
+    pub(crate) fn table_number(&mut self, id: TableId, schema_version: u32) -> usize {
+        self.tables.iter().position(|table| *table == (id, schema_version)).unwrap_or_else(|| {
+            self.tables.push((id, schema_version));
+            self.tables.len() - 1
+        })
+    }
+
     fn encode(&self, w: &mut Writer) {
         let delta =
             |at: Seqno| at.0.checked_sub(self.read_at.0).expect("the header carries the lowest read_at");
@@ -405,18 +454,31 @@ impl WriteSet {
         for read in &self.reads {
             w.varint(read.table as u64).bytes(&read.key).varint(delta(read.read_at)).bool(read.held);
         }
-        w.varint(self.ranges.len() as u64);
-        for range in &self.ranges {
+        let push_range = |w: &mut Writer, range: &ReadRange| {
             let index = range.index.map_or(0, |at| at as u64 + 1);
             w.varint(range.table as u64).varint(index).bytes(&range.from).bool(range.to.is_some());
             if let Some(to) = &range.to {
                 w.bytes(to);
             }
             w.varint(delta(range.read_at));
+        };
+        w.varint(self.ranges.len() as u64);
+        self.ranges.iter().for_each(|range| push_range(w, range));
+
+        if !self.names_locks() {
+            return;
+        }
+        w.varint(self.locks.len() as u64);
+        for lock in &self.locks {
+            push_range(w.u8(lock.kind as u8), &lock.keys);
+        }
+        w.bool(self.checks_marks);
+        for row in self.rows.iter().filter(|_| self.checks_marks) {
+            w.varint(delta(row.locked_at));
         }
     }
 
-    fn decode(r: &mut Reader<'_>, op: &Bytes) -> Result<WriteSet, Error> {
+    fn decode(r: &mut Reader<'_>, op: &Bytes, names_locks: bool) -> Result<WriteSet, Error> {
         let read_at = Seqno(r.varint()?);
         let mut tables = Vec::new();
         for _ in 0..r.count("the tables of a write-set")? {
@@ -437,18 +499,38 @@ impl WriteSet {
                 3 => RowChange::Delete { before: r.u64()? },
                 tag => return Err(Error::Tag { what: "a row's change", tag: tag.into() }),
             };
-            set.rows.push(RowOp { table, key, read_at, change });
+            set.rows.push(RowOp::new(table, key, read_at, change));
         }
         for _ in 0..r.count("the reads of a write-set")? {
             let (table, key) = (place(r)?, op.slice_ref(r.bytes()?));
             set.reads.push(ReadKey { table, key, read_at: when(r)?, held: r.bool()? });
         }
-        for _ in 0..r.count("the ranges of a write-set")? {
+        let range = |r: &mut Reader<'_>| {
             let (table, index) = (place(r)?, (r.varint()? as usize).checked_sub(1));
             let from = op.slice_ref(r.bytes()?);
             let to = if r.bool()? { Some(op.slice_ref(r.bytes()?)) } else { None };
-            set.ranges.push(ReadRange { table, index, from, to, read_at: when(r)? });
+            Ok::<_, Error>(ReadRange { table, index, from, to, read_at: when(r)? })
+        };
+        for _ in 0..r.count("the ranges of a write-set")? {
+            set.ranges.push(range(r)?);
         }
+
+        if names_locks {
+            for _ in 0..r.count("the locks of a write-set")? {
+                let kind = match r.u8()? {
+                    1 => LockKind::Shared,
+                    2 => LockKind::Exclusive,
+                    3 => LockKind::Gap,
+                    tag => return Err(Error::Tag { what: "a kind of lock", tag: tag.into() }),
+                };
+                set.locks.push(HeldLock { kind, keys: range(r)? });
+            }
+            set.checks_marks = r.bool()?;
+            for row in set.rows.iter_mut().filter(|_| set.checks_marks) {
+                row.locked_at = when(r)?;
+            }
+        }
+
         set.tables = tables;
         Ok(set)
     }

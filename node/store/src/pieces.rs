@@ -8,7 +8,7 @@
 
 use crate::definition::{Column, ColumnType, TableDef};
 use crate::error::Error;
-use crate::op::{Op, RowChange, RowOp, WriteSet};
+use crate::op::{HeldLock, Op, RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::value::Value;
 use crate::verdict::Verdict;
@@ -40,18 +40,26 @@ impl RowOp {
     }
 }
 
+impl HeldLock {
+    /// The size of its keys.
+    pub fn bytes(&self) -> usize {
+        self.keys.from.len() + self.keys.to.as_ref().map_or(0, Bytes::len)
+    }
+}
+
 impl WriteSet {
     /// Encodes the write-set as one or more smaller ones. Each has about `bytes_max` bytes at most, or just one item.
     pub fn split(self, bytes_max: usize) -> Vec<Bytes> {
         if bytes_max == usize::MAX {
             return vec![Op::WriteSet(self).encode()];
         }
-        let WriteSet { read_at, tables, rows, reads, ranges } = self;
-        let (mut piece, mut size) = (WriteSet { read_at, tables, ..WriteSet::default() }, 0);
+        let WriteSet { read_at, tables, rows, reads, ranges, locks, checks_marks } = self;
+        let (mut piece, mut size) = (WriteSet { read_at, tables, checks_marks, ..WriteSet::default() }, 0);
         let mut pieces = Vec::new();
         let mut make_room = |piece: &mut WriteSet, bytes: usize| {
             if size > 0 && size + bytes + ITEM_BYTES > bytes_max {
-                let next = WriteSet { read_at, tables: piece.tables.clone(), ..WriteSet::default() };
+                let next =
+                    WriteSet { read_at, tables: piece.tables.clone(), checks_marks, ..WriteSet::default() };
                 pieces.push(Op::WriteSet(std::mem::replace(piece, next)).encode());
                 size = 0;
             }
@@ -68,6 +76,10 @@ impl WriteSet {
         for range in ranges {
             make_room(&mut piece, 2 * range.from.len());
             piece.ranges.push(range);
+        }
+        for lock in locks {
+            make_room(&mut piece, lock.bytes());
+            piece.locks.push(lock);
         }
         pieces.push(Op::WriteSet(piece).encode());
         pieces
@@ -131,6 +143,7 @@ impl Store {
                 set.rows.extend(more.rows);
                 set.reads.extend(more.reads);
                 set.ranges.extend(more.ranges);
+                set.locks.extend(more.locks);
             }
             Some(_) => {
                 let why = format!("the piece at seqno {piece} is no part of the write-set at seqno {seqno}");

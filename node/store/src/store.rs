@@ -14,6 +14,7 @@ use crate::apply::Work;
 use crate::check::Compile;
 use crate::fulltext::large;
 use crate::key::Key;
+use crate::lock_marks::RangeMap;
 use crate::stored::{Body, Version};
 use crate::table::{Table, TableId, TableInfo};
 use crate::value::Value;
@@ -75,6 +76,8 @@ pub struct Store {
     pub(crate) tombstones: BTreeSet<(Seqno, TableId, Key)>,
     /// Size of the remembered tombstones of existing tables, in bytes.
     pub(crate) tombstone_bytes: u64,
+    /// The index of the tombstones that are marks of locks.
+    pub(crate) lock_marks: RangeMap,
     /// The unfinished operation, if the budget ran out while it was being applied.
     pub(crate) work: Option<Work>,
     /// Rows whose older versions may be collected, each with the seqno of its new version.
@@ -122,6 +125,7 @@ impl Store {
             horizon: Seqno::ZERO,
             tombstones: BTreeSet::new(),
             tombstone_bytes: 0,
+            lock_marks: RangeMap::default(),
             work: None,
             superseded: VecDeque::new(),
             purged: VecDeque::new(),

@@ -21,9 +21,11 @@ use std::sync::Arc;
 /// certified instead.
 const READ_KEYS_MAX: usize = 10_000;
 
+mod certified;
 mod encode;
 mod extend;
 mod foreign;
+mod held;
 mod keys;
 mod locking;
 pub mod locks;
@@ -32,9 +34,10 @@ mod savepoint;
 mod scan;
 mod write;
 
+use certified::CertifiedLocks;
 use extend::UnlockedReads;
 pub use locking::Matcher;
-use locks::{LockRequest, Locking, Undone};
+use locks::{LockPurpose, LockRequest, Locking, Undone};
 pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
 
@@ -65,6 +68,7 @@ pub struct Txn {
     current: Seqno,
     /// True once a read without a lock has seen the snapshot. InnoDB takes its snapshot only at that read.
     is_snapshot_seen: bool,
+    is_snapshot_seen_at_mark: bool,
     /// The meaning of a read without a locking clause in the current statement.
     pub plain_reads: Locking,
     /// See [`Txn::fall_behind`].
@@ -72,6 +76,9 @@ pub struct Txn {
     /// True if the caller takes the requests for locks.
     pub lists_locks: bool,
     requests: Vec<LockRequest>,
+    /// The purpose that new requests get.
+    purpose: Option<LockPurpose>,
+    certified: CertifiedLocks,
     undone: Option<Undone>,
     /// Number of rows that scans of primary keys have locked as runs: now, and at the start of the statement.
     rows_in_runs: [u64; 2],
@@ -90,6 +97,8 @@ pub struct Txn {
     unlocked_at_mark: (usize, usize),
     /// Keys that the current statement read `FOR UPDATE`.
     locked: Vec<(TableId, Vec<u8>)>,
+    /// Keys of the rows that it has updated to the values that they had.
+    unchanged: Vec<(TableId, Vec<u8>)>,
     /// Reads that the current statement marked for certification, newest last.
     noted: Vec<(TableId, Noted)>,
     /// Parent rows that the current statement requires.
@@ -156,6 +165,8 @@ struct Part {
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Write {
     read_at: Seqno,
+    /// The position from which on marks of other transactions' locks conflict with this write.
+    locked_at: Seqno,
     /// The row's content at the first read; `None` if the row did not exist.
     base: Option<Vec<u8>>,
     /// The row now; `None` if it is deleted.
@@ -181,10 +192,13 @@ impl Txn {
             snapshot: None,
             current: Seqno::ZERO,
             is_snapshot_seen: false,
+            is_snapshot_seen_at_mark: false,
             plain_reads: Locking::None,
             is_behind: false,
             lists_locks: false,
             requests: Vec::new(),
+            purpose: Some(LockPurpose::Write),
+            certified: CertifiedLocks::default(),
             undone: None,
             rows_in_runs: [0; 2],
             too_new: None,
@@ -199,6 +213,7 @@ impl Txn {
             unlocked: UnlockedReads::default(),
             unlocked_at_mark: (0, 0),
             locked: Vec::new(),
+            unchanged: Vec::new(),
             noted: Vec::new(),
             holding: Vec::new(),
             depends_on: Seqno::ZERO,
@@ -240,8 +255,11 @@ impl Txn {
         let may = if fresh { may_read } else { may_go_on };
         may.as_ref().map_err(|why| Error::NotPrimary { why: why.clone() })?;
         self.current = store.applied();
+        if self.isolation == Isolation::ReadCommitted {
+            self.set_snapshot_seen(false);
+        }
         let is_free = self.sees_newest() && !self.is_snapshot_seen;
-        if self.snapshot.is_none() || self.isolation == Isolation::ReadCommitted || is_free {
+        if self.snapshot.is_none() || is_free {
             self.look_now(store);
         } else if self.sees_newest() {
             self.rest_on(store.horizon.min(self.current));
@@ -263,7 +281,12 @@ impl Txn {
 
     /// Counts the snapshot as seen, so that it no longer follows the newest state (`WITH CONSISTENT SNAPSHOT`).
     pub fn keep_snapshot(&mut self) {
-        self.is_snapshot_seen = true;
+        self.set_snapshot_seen(true);
+    }
+
+    fn set_snapshot_seen(&mut self, is_seen: bool) {
+        self.is_snapshot_seen = is_seen;
+        self.certified.was_snapshot_seen = is_seen;
     }
 
     /// Returns whether the writes and locking reads of each statement see the rows that were newest when it began.
@@ -305,7 +328,10 @@ impl Txn {
         self.bytes_at_mark = self.bytes;
         self.rows_in_runs[1] = self.rows_in_runs[0];
         self.unlocked_at_mark = self.unlocked.len();
+        self.is_snapshot_seen_at_mark = self.is_snapshot_seen;
+        self.certified.begin_statement();
         self.locked.clear();
+        self.unchanged.clear();
         self.noted.clear();
         self.holding.clear();
     }
@@ -317,11 +343,7 @@ impl Txn {
 
     /// Undoes all writes since the last call to `mark`. The reads stay recorded.
     pub fn undo(&mut self) {
-        // The statement's result may reveal data from the undone rows, so the snapshot must not move forward any
-        // more.
-        if self.undo.len() > self.mark {
-            self.unlocked.give_up();
-        }
+        self.remember_undone(self.mark);
         self.take_back();
     }
 
@@ -330,6 +352,7 @@ impl Txn {
         self.chain.clear();
         self.undo_to(self.mark, self.bytes_at_mark);
         self.locked.clear();
+        self.unchanged.clear();
     }
 
     /// Undoes all reads and writes since the last call to `mark`. The client must not have received any of their
@@ -337,6 +360,8 @@ impl Txn {
     pub fn forget(&mut self) {
         self.take_back();
         self.unlocked.truncate(self.unlocked_at_mark);
+        self.set_snapshot_seen(self.is_snapshot_seen_at_mark);
+        self.certified.held.forget_statement();
         self.rows_in_runs[0] = self.rows_in_runs[1];
         while let Some((table, key)) = self.holding.pop() {
             let part = self.tables.get_mut(&table).expect("who is held has its part");
@@ -359,6 +384,7 @@ impl Txn {
 
     /// The seqno at which a read that locks nothing sees the rows of a table.
     fn seen_by(&mut self, store: &Store, info: &TableInfo, locking: Locking) -> Result<Seqno, Error> {
+        self.certified.has_unlocked_reads |= self.isolation != Isolation::Serializable;
         if locking == Locking::Skipping {
             return self.unaltered(store, info).map(|_| self.seen_by_writes());
         }
@@ -385,7 +411,7 @@ impl Txn {
         let at = self.at();
         let Some(info) = store.table(name, at) else {
             self.rest_on(store.catalogue_changed());
-            self.unlocked.give_up();
+            self.unlocked.has_read_catalogue = true;
             // If the table was created after the snapshot, other sessions can already see it. Then ask for a retry
             // instead of reporting a missing table.
             return Err(match store.table(name, store.applied_unpublished()) {
@@ -423,16 +449,14 @@ impl Txn {
 
     /// Like [`tables`](Txn::tables), but only the table with this name.
     pub fn table_if_any(&mut self, store: &Store, name: &str) -> Option<Arc<TableInfo>> {
-        self.unlocked.give_up();
+        self.unlocked.has_read_catalogue = true;
         self.read_catalogue(store);
         store.table(name, self.at()).filter(|_| !names::is_hidden(name)).cloned()
     }
 
     /// All tables, sorted by name.
     pub fn tables(&mut self, store: &Store) -> Vec<Arc<TableInfo>> {
-        // A new table would change this result. That dependency is not tracked, so the snapshot must not move
-        // forward.
-        self.unlocked.give_up();
+        self.unlocked.has_read_catalogue = true;
         self.read_catalogue(store);
         let mut tables = store.tables(self.at());
         tables.retain(|info| !names::is_hidden(info.name()));
@@ -479,7 +503,8 @@ impl Txn {
             return Ok(self.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed));
         }
         if let Some(mode) = locking.mode() {
-            return self.look_locking(store, info, key, (locking, mode));
+            return self
+                .locking_for(locking.purpose(), |txn| txn.look_locking(store, info, key, (locking, mode)));
         }
         let at = self.seen_by(store, info, locking)?;
         let row = entry(store, info, key).and_then(|entry| entry.at(at)).and_then(|version| {

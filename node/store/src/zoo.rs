@@ -95,4 +95,16 @@ plait_base::planted_bugs! {
     ImplicitCommitDenied,
     /// An unknown outcome names a lock or a block of ids that the statement has needed, as if that were its commit.
     PreparationTakenForCommit,
+    /// A lock on an unchanged row leaves no mark, so two holders of one row can both commit.
+    LockLeavesNoMark,
+    /// A node that loads a checkpoint or a snapshot does not index the marks of locks.
+    ImportForgetsMarks,
+    /// A changed row is not certified against the marks of locks.
+    WriteIgnoresMarks,
+    /// A new entry of a secondary index is not certified against the marks of gaps.
+    IndexGapIgnored,
+    /// The first plain read keeps a snapshot from before the commit of a lock's earlier holder.
+    SnapshotOlderThanLock,
+    /// A transaction that has changed nothing commits, whatever has happened to its locks.
+    ReaderNotCertified,
 }

@@ -11,6 +11,7 @@ pub mod chain;
 pub mod commit;
 pub mod cost;
 pub mod count;
+pub mod exclusion;
 pub mod gaps;
 pub mod horizon;
 pub mod ids;
@@ -41,7 +42,7 @@ use plait_replica::Status;
 use std::fmt;
 
 /// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
-pub const NAMES: &str = "ack backup busy cache cause chain checkpoint commit cost count defect files gaps horizon ids kernel leader \
+pub const NAMES: &str = "ack backup busy cache cause chain checkpoint commit cost count defect exclusion files gaps horizon ids kernel leader \
     lease ledger linear list live log loss memory missed model names objects open orders outcome packs panic probe \
     queue recovery refused renewal reseed seats silence skew space stall state total whole window";
 

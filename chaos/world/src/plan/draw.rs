@@ -18,7 +18,7 @@ use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 30] = [
+pub const PROFILES: [&str; 31] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -29,6 +29,7 @@ pub const PROFILES: [&str; 30] = [
     "names",
     "triggers",
     "gaps",
+    "bookings",
     "pieces",
     "purges",
     "memory",
@@ -143,6 +144,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
             proposals_max: None,
             busy_per_mille: None,
             budget_bytes: None,
+            row_queues: None,
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -169,6 +171,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         "single" => with_one_node(plan),
         "triggers" => with_triggers(plan),
         "gaps" => with_gaps(plan),
+        "bookings" => super::bookings::guarded(plan),
         "probes" => super::probes::probing(plan),
         FLOODS => super::floods::flooding(plan),
         LARGE_CACHE => super::floods::with_large_cache(plan),
@@ -193,7 +196,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "failover" => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW_CPU]),
         "distant" if seed.is_multiple_of(2) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
         "pieces" if seed.is_multiple_of(2) => faults(seed, &[PAUSE, SLOW, CRASH_LOOP, WIPE]),
-        "triggers" | "pieces" => faults(seed, &kinds),
+        "triggers" | "pieces" | "bookings" => faults(seed, &kinds),
         "backups" if seed % 3 != 1 => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, PAUSE, SLOW, WIPE]),
         "handovers" if seed.is_multiple_of(3) => faults(seed, &[CRASH_LOOP, PARTITION, PAUSE, SLOW]),
         "upgrades" => faults(seed, &[CRASH_LOOP, POWER_OFF, PARTITION, WIPE]),

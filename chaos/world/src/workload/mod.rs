@@ -9,6 +9,7 @@
 pub mod audit;
 pub mod backups;
 pub mod batches;
+pub mod bookings;
 pub mod bulk;
 pub mod cache;
 pub mod churn;
@@ -78,6 +79,7 @@ pub fn names() -> Vec<&'static str> {
         "triggers",
         "copies",
         "gaps",
+        "bookings",
         "churn",
         "filling",
         "objects",
@@ -340,6 +342,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
         "copies" => drive(plan, copies::Copies::new(plan)),
         "gaps" => drive(plan, gaps::Gaps::new(plan)),
+        "bookings" => drive(plan, bookings::Bookings),
         "turns" => drive(plan, turns::Turns::new(plan)),
         "names" => drive(plan, names::Names::new(plan.clone())),
         "filling" => drive(plan, filling::Filling::default()),

@@ -75,6 +75,7 @@ impl World {
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
             limits: Limits { budget: self.budget(slot), ..self.limits.clone() },
         };
+        config.limits.row_queues &= self.plan.limits.row_queues != Some(false);
         self.hand.iter().for_each(|hand| hand.settings.change(&mut config));
         if self.observer.is_none() && !self.plan.is_endless() {
             self.observer = Some(LogObserver::new(&config));

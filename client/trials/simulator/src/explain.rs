@@ -127,6 +127,7 @@ fn title(plan: &Plan, report: &Report, needed: &[&Fault]) -> String {
         "probe" => "A probe that acknowledges what it has not seen",
         "skew" => "Write skew",
         "missed" => "A write that passed over a row",
+        "exclusion" => "Two holders of one lock that did not see each other",
         "gaps" => "Two transactions of one node that did not wait for each other",
         "live" | "stall" | "busy" | "renewal" | "queue" => "A cluster that does not answer",
         other => other,

@@ -55,12 +55,7 @@ impl Engine {
         loop {
             pull_row(&info, &mut rest, &mut values)?;
             let key = Some(info.key_of(&values)).filter(|key| key.len() <= KEY_BYTES_MAX)?.into();
-            rows.push(RowOp {
-                table: 0,
-                key,
-                read_at,
-                change: RowChange::Insert(row::encode(&values).into()),
-            });
+            rows.push(RowOp::new(0, key, read_at, RowChange::Insert(row::encode(&values).into())));
             if rest.is_empty() {
                 break;
             }

@@ -287,7 +287,7 @@ impl Binder<'_, '_> {
         let exprs = columns.clone().zip(&types).map(|(id, ty)| Expr::column(id, ty.clone())).collect();
         let values = Values::Derived(heads.into(), exprs);
         let names = Names::of(Offer { alias: alias.clone(), database: None, values, nullable: false });
-        let source = Source::Derived { set: Box::new(set), inner: first..columns.end, types };
+        let source = Source::Derived { set: Box::new(set), inner: first..columns.end, types, is_view: false };
         Ok((
             Joins {
                 parts: vec![Part::Relation(Relation { alias, columns, source, hints: Default::default() })],

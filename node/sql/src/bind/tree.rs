@@ -117,7 +117,7 @@ pub enum Source {
     /// A table. Its last column is the key of the row. With `lock`, the reads are certified.
     Table { table: Table, lock: bool },
     /// A query, with the types of its items. `inner` has the columns that it uses by itself.
-    Derived { set: Box<Set>, inner: Range<ColumnId>, types: Vec<Type> },
+    Derived { set: Box<Set>, inner: Range<ColumnId>, types: Vec<Type>, is_view: bool },
     /// The values of a long IN list.
     List(Arc<crate::parse::lists::List>),
     /// A table of information_schema, by its name.
@@ -325,6 +325,15 @@ impl Block {
             && !self.joins.any(&mut Expr::is_volatile)
     }
 
+    /// Returns whether each row of the join is one row of the result. MariaDB locks only through such views.
+    fn keeps_rows(&self) -> bool {
+        self.grouping.is_none()
+            && self.having.is_empty()
+            && self.windows.is_empty()
+            && self.limit.is_none()
+            && !self.distinct
+    }
+
     /// The expressions that are evaluated after grouping.
     pub fn late(&self) -> impl Iterator<Item = &Expr> {
         let early = self.early.iter().map(|(_, expr)| expr);
@@ -370,7 +379,7 @@ impl Joins {
         each.collect()
     }
 
-    /// Makes the reads of the block's own tables locking reads.
+    /// Makes the reads of the block's own tables locking reads, also through views.
     /// With `only`, just the table with that alias. Returns whether there was one.
     pub fn lock(&mut self, only: Option<&str>) -> bool {
         let mut found = false;
@@ -380,6 +389,18 @@ impl Joins {
                     if only.is_none_or(|only| only == alias) =>
                 {
                     (*lock, found) = (true, true)
+                }
+                Part::Relation(Relation {
+                    source: Source::Derived { set, is_view: true, .. },
+                    alias,
+                    ..
+                }) if only.is_none_or(|only| only == alias) => {
+                    if let Set::Block(block) = &mut **set
+                        && block.keeps_rows()
+                    {
+                        block.joins.lock(None);
+                    }
+                    found = true;
                 }
                 Part::Optional(joins) => found |= joins.lock(only),
                 _ => {}

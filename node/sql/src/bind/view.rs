@@ -4,7 +4,7 @@
 //! how a query is bound.
 
 use crate::bind::scope::{Names, Place, same_name};
-use crate::bind::tree::{Joins, Table};
+use crate::bind::tree::{Joins, Part, Relation, Source, Table};
 use crate::bind::{Binder, Query, Reach, parts, refuse};
 use crate::ddl::written::quoted;
 use crate::parse::complete::{self, Findings};
@@ -126,7 +126,7 @@ impl Binder<'_, '_> {
             .and_then(|query| self.subtable(query, alias, &columns, first, optional));
         self.env.vars.exchange_rules(mode, collation);
         (self.scopes, self.named, self.locals, self.view, self.findings, self.owner) = outside;
-        let (joins, mut names) = bound.or_else(|error| match error {
+        let (mut joins, mut names) = bound.or_else(|error| match error {
             Error::NoTable { .. } | Error::NoColumn { .. } | Error::Sql { code: 1353 | 1305 | 1142 | 1370, .. } => {
                 let message = format!(
                     "View '{whole}' references invalid table(s) or column(s) or function(s) or definer/invoker of view \
@@ -137,6 +137,11 @@ impl Binder<'_, '_> {
             error => Err(error),
         })?;
         names.offers[0].database = Some(database);
+        if let [Part::Relation(Relation { source: Source::Derived { is_view, .. }, .. })] =
+            &mut joins.parts[..]
+        {
+            *is_view = true;
+        }
         Ok((joins, names))
     }
 

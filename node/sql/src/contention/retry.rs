@@ -18,7 +18,7 @@ use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
 use plait_store::zoo::{self, Bug};
-use plait_store::{Error, Isolation, StepResult, Store, Txn};
+use plait_store::{Error, Isolation, Store, Txn};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
@@ -31,6 +31,9 @@ pub(crate) const OVERTAKEN_MAX: u32 = 64;
 
 /// How long a SERIALIZABLE reader chases the newest rows. A long scan would lose that race each time.
 const CHASE_MAX: Duration = Duration::from_millis(250);
+
+/// A transaction's records of its locks may take one such part of the cluster's lowest budget.
+const LOCKS_PARTS: u64 = 16;
 
 type Waited = ControlFlow<Flow, Box<Working>>;
 
@@ -145,11 +148,13 @@ impl Session {
         working: &mut Working,
         is_long: bool,
         request: &str,
+        store: &Store,
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Result<RowLock, Error> {
         let is_open = working.own.is_none();
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
+        let recorded = txn.record_locks(store, local.held.budget().part(LOCKS_PARTS));
         let requests = txn.take_requests();
         // A statement that runs beside the open transaction has no locks.
         let is_listed = is_open || requests.len() > 0;
@@ -168,8 +173,12 @@ impl Session {
             }
         }
         match taken {
-            Ok(()) => Ok(RowLock::Held),
-            Err(_) if working.work.is_nowait() => Err(not_waiting()),
+            Ok(()) => recorded.map(|()| RowLock::Held),
+            Err(_) if working.work.is_nowait() => {
+                // The commit must not certify a lock that the statement did not get.
+                txn.forget();
+                Err(not_waiting())
+            }
             Err(_) if working.is_told => Err(Error::TimedOut {
                 what: "a row's lock, which a statement can't await once it has sent rows,",
                 waited_ms: 0,
@@ -187,19 +196,16 @@ impl Session {
         }
     }
 
-    /// Checks that the statement has used no locked table, and asks the cluster's queues for the rows that it has read
-    /// `FOR UPDATE`.
+    /// Checks that the statement has used no locked table, and asks the cluster's queues for the rows that it has locked
+    /// on purpose. A query that is a transaction of its own would release them at once, and does not ask.
     pub(crate) fn lock_rows(
         &self,
-        job: &Job,
         working: &Working,
         store: &Store,
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> RowLock {
         let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
-        let has_rows =
-            || job.results.iter().skip(working.results_before).any(|r| matches!(r, StepResult::Rows(_)));
         let is_told = working.is_told;
         if !is_told && let Some(name) = table_locks::in_the_way(txn, &self.vars, store) {
             local.queues.wait_for(ctx.connection, Awaited::Table(name));
@@ -209,7 +215,11 @@ impl Session {
             return RowLock::Held;
         }
         let rows = txn.locked_keys();
-        if rows.is_empty() || working.own.is_some() || is_told || ctx.galera || !has_rows() {
+        if rows.is_empty()
+            || is_told
+            || ctx.galera
+            || working.own.as_ref().is_some_and(|own| !own.has_writes())
+        {
             return RowLock::Held;
         }
         local.queues.cluster.ask(ctx.now.mono, ctx.connection, rows)

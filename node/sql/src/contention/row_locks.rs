@@ -4,7 +4,7 @@
 //! free, its statement is undone and stands in line. When the lock is free the session is called, and nobody can overtake it
 //! until its statement has run again.
 //! Invariant: no cycle of waiting transactions stays. Of those in a cycle, the one that has written the fewest rows is
-//! refused at once. Certification ignores all locks, and other nodes know only those of `FOR UPDATE` (`row_queues`).
+//! refused at once. Other nodes wait only for some locks (`row_queues`), and certification finds the other conflicts.
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
 mod granted;
@@ -97,7 +97,7 @@ impl RowLockTable {
         me: u64,
         requests: impl IntoIterator<Item = LockRequest>,
     ) -> Result<(), Needed> {
-        for LockRequest { space, wanted } in requests {
+        for LockRequest { space, wanted, .. } in requests {
             match wanted {
                 Wanted::Key { key, mode, .. } if self.blockers(me, space, &key, mode).next().is_some() => {
                     return Err(Needed { space, key, mode });

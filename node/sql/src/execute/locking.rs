@@ -6,8 +6,10 @@
 use crate::bind::Needs;
 use crate::bind::write::Effect;
 use crate::execute::{Cx, Stop};
+use crate::parse::syntax::{Rows, What};
 use crate::plan::tree;
-use plait_store::{LockMode, Locking};
+use crate::session::env::Env;
+use plait_store::{Isolation, LockMode, Locking};
 
 /// The locks that the text of a statement asks for.
 #[derive(Default, Clone, Copy)]
@@ -27,6 +29,33 @@ impl Locks {
             _ => Locking::None,
         };
         Locks { clause: needs.locking, changed, skips: needs.skips }
+    }
+}
+
+impl Env<'_> {
+    /// If the statement writes, makes it lock what it only reads. As in InnoDB, READ COMMITTED exempts `INSERT … SELECT` and
+    /// the UPDATE of one table.
+    pub(crate) fn lock_sources(&mut self, what: &What) {
+        let is_exempt = match what {
+            What::Insert(insert) => matches!(insert.rows, Rows::Query(_)),
+            What::Update(update) => matches!(&update.choice.from[..], [table] if table.joins.is_empty()),
+            What::Delete(_) => false,
+            _ => return,
+        };
+        self.txn.plain_reads = match self.txn.isolation() {
+            Isolation::ReadCommitted if is_exempt => Locking::None,
+            Isolation::ReadCommitted | Isolation::RepeatableRead => Locking::Source,
+            Isolation::Serializable => Locking::ForShare,
+        };
+    }
+
+    /// As in InnoDB, the subqueries of SET, DO and a procedure's conditions lock what they read. That has a purpose only in an
+    /// open transaction that can write.
+    pub(crate) fn lock_subqueries(&mut self, what: &What) {
+        let can_write = self.is_open && !self.vars.read_only && !self.vars.locked;
+        if matches!(what, What::Values(..)) && can_write && self.txn.isolation() != Isolation::Serializable {
+            self.txn.plain_reads = Locking::Source;
+        }
     }
 }
 

@@ -220,7 +220,7 @@ impl Planner<'_, '_> {
                     depends: Vec::new(),
                 }
             }
-            Source::Derived { set, inner, types } => {
+            Source::Derived { set, inner, types, .. } => {
                 let mut depends = Vec::new();
                 set.any(&mut |expr| {
                     expr.columns(&mut |id| match self.frame.input(id) {

@@ -108,7 +108,9 @@ impl Nested {
                 self.before = self.interpreter.may_handle().then(|| env.place());
             }
             self.interpreter.exchange(env.vars);
+            let outer_reads = env.txn.plain_reads;
             let ran = self.statement(env);
+            env.txn.plain_reads = outer_reads;
             self.interpreter.exchange(env.vars);
             match ran {
                 Err(Stop::Pause) => return Err(Stop::Pause),
@@ -125,14 +127,19 @@ impl Nested {
     }
 
     fn statement(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
+        let parsed = self.statement.as_ref().expect("the caller has fetched it");
+        env.lock_sources(&parsed.syntax.what);
+
         if self.run.is_none() {
             if *env.budget == 0 {
                 return Err(Stop::Pause);
             }
-            let parsed = Arc::clone(self.statement.as_ref().expect("the caller has fetched it"));
             let compiled = parsed.compiled(env)?;
             *env.budget = env.budget.saturating_sub(if compiled.needs.once { 32 } else { 2 });
-            self.run = Some(Run::new(parsed, compiled, 0, env)?);
+            if compiled.needs.skips {
+                env.local.queues.cluster.begin(env.ctx.connection, true, true);
+            }
+            self.run = Some(Run::new(Arc::clone(parsed), compiled, 0, env)?);
         }
         match self.run.as_mut().expect("it has begun").resume(env)? {
             Ended::Whole(StepResult::Done(_)) => Ok(()),

@@ -78,15 +78,6 @@ impl Env<'_> {
         self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
     }
 
-    /// Notes that the statement writes. Above `READ COMMITTED`, it then also locks what it only reads.
-    pub fn writes(&mut self) {
-        self.txn.plain_reads = match self.txn.isolation() {
-            Isolation::ReadCommitted => Locking::None,
-            Isolation::RepeatableRead => Locking::Source,
-            Isolation::Serializable => Locking::ForShare,
-        };
-    }
-
     /// Looks up a table by its name in the store. A temporary table hides any other.
     pub fn table(&mut self, name: &str) -> Result<Table, Error> {
         let table = match self.vars.temporary.table(name) {

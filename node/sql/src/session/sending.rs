@@ -23,6 +23,9 @@ const OPERATION_COPIES: u64 = 4;
 /// A COMMIT that waits for memory is tried again at this interval.
 const RETRY_AFTER: std::time::Duration = std::time::Duration::from_millis(200);
 
+/// Number of keys that a COMMIT without changes certifies in one step.
+const CERTIFIED_KEYS_MAX: u32 = 16_384;
+
 /// A write-set of which a piece waits for its verdict.
 pub(crate) struct Sending {
     rest: std::vec::IntoIter<Bytes>,
@@ -79,8 +82,7 @@ impl Session {
             Err(error) if self.may_pass(&error, since, store, now) => {
                 self.txn = Some(txn);
                 job.lacks_memory_since = since.or(Some(now));
-                job.phase =
-                    Phase::Again(then.map_or(Action::Commit, |then| Action::AfterCommit(Box::new(then))));
+                job.phase = commit_again(then);
                 Flow::Return(Progress::Wait(now + RETRY_AFTER))
             }
             Err(error) => Flow::Fail(error),
@@ -89,9 +91,24 @@ impl Session {
                 job.phase = Phase::Commit { txn: Box::new(txn), log, then };
                 Flow::Return(Progress::Order(op))
             }
-            Ok(None) => self.committed(job, store, ctx, then),
+            Ok(None) => match txn.certify_unchanged(store, &mut { CERTIFIED_KEYS_MAX }) {
+                Some(Ok(())) => self.committed(job, store, ctx, then),
+                Some(Err(error)) => {
+                    let log = std::mem::take(&mut self.log);
+                    self.replay(job, txn.isolation(), log, then, error, ctx)
+                }
+                None => {
+                    self.txn = Some(txn);
+                    job.phase = commit_again(then);
+                    Flow::Return(Progress::Yield)
+                }
+            },
         }
     }
+}
+
+fn commit_again(then: Option<Action>) -> Phase {
+    Phase::Again(then.map_or(Action::Commit, |then| Action::AfterCommit(Box::new(then))))
 }
 
 impl Job {
@@ -99,8 +116,9 @@ impl Job {
     pub(super) fn send(&mut self, txn: &Txn, store: &Store, budget: &Budget) -> Result<Option<Bytes>, Error> {
         admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };
-        let is_large = txn.bytes() / PIECES_MIN >= self.piece_bytes as u64
-            || txn.bytes() > budget.part(4 * OPERATION_PARTS);
+        let bytes = txn.bytes() + set.locks.iter().map(|lock| lock.bytes() as u64).sum::<u64>();
+        let is_large =
+            bytes / PIECES_MIN >= self.piece_bytes as u64 || bytes > budget.part(4 * OPERATION_PARTS);
         let mut pieces =
             set.split(if is_large && store.takes_pieces() { self.piece_bytes } else { usize::MAX });
         let largest = pieces.iter().map(Bytes::len).max().unwrap_or(0);

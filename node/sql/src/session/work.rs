@@ -121,7 +121,7 @@ impl Session {
         working.spent += u64::from(before.saturating_sub(*budget));
         if !matches!(turn, Turn::Done(Err(Error::Internal { .. }))) {
             let is_long = matches!(turn, Turn::Yield | Turn::Part);
-            match self.take_locks(&mut working, is_long, job.text(), local, ctx) {
+            match self.take_locks(&mut working, is_long, job.text(), store, local, ctx) {
                 Ok(RowLock::Held) => {}
                 Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
                 Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
@@ -347,7 +347,7 @@ impl Session {
     ) -> Flow {
         let locks_rows = !matches!(working.work, Work::Named(_));
         if locks_rows {
-            match self.lock_rows(job, &working, store, local, ctx) {
+            match self.lock_rows(&working, store, local, ctx) {
                 RowLock::Held => {}
                 RowLock::Waits => return self.wait_for_row_lock(job, working, ctx),
                 RowLock::Deadlock => return self.failed(job, working, Error::Deadlock, store),

@@ -47,9 +47,10 @@ fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
         ("INSERT INTO c VALUES (1, 1, NULL)", "REPLACE INTO p VALUES (3, 1, 0)"),
     ];
     for (child, parent) in pairs {
-        for level in LEVELS {
+        for (level, galera) in LEVELS.into_iter().flat_map(|level| [(level, false), (level, true)]) {
             for (first, second) in [(child, parent), (parent, child)] {
                 let (mut cluster, [mut a, mut b, mut c]) = family();
+                cluster.nodes.iter_mut().for_each(|node| node.galera = galera);
                 done(&mut cluster, &mut c, "INSERT INTO c VALUES (9, 2, 2)");
                 for session in [&mut a, &mut b] {
                     done(&mut cluster, session, &format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}"));

@@ -57,6 +57,7 @@ fn apply_checks_unique_values_again() {
         table: 0,
         key: key::encode(&[id.into()]).into(),
         read_at: Seqno(2),
+        locked_at: Seqno(2),
         change: RowChange::Insert(row::encode(&[id.into(), u.into(), 0.into()]).into()),
     };
     let set = |rows| {

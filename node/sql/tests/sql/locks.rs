@@ -3,16 +3,20 @@
 //! `a> statement` runs in that session; `x` and `y` are sessions of the second node, and all others of the first. The
 //! next line is its answer, or `waits`. A line such as `b: ok 1` is the answer of a statement that has waited.
 //! `a times out` lets the time of that session's wait pass. A line that begins with `##` starts anew with an empty store.
+//! `! queues` turns the row queues on, `! new leader` empties them, and `! import` reloads the third node from a snapshot.
 //! With `PLAIT_GOLDEN=write`, the answers in the files are replaced.
 
 use crate::kit::*;
 use plait_base::{Mono, Now, Wall};
+use plait_sql::row_queues::{Arbiter, Member};
 use plait_sql::*;
+use plait_store::{Op, Versions};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 
-struct Stage {
-    cluster: Cluster,
+pub struct Stage {
+    pub cluster: Cluster,
+    arbiter: Arbiter,
     sessions: BTreeMap<char, Session>,
     /// The time at which each waiting session gives up.
     waiting: BTreeMap<char, Mono>,
@@ -20,10 +24,47 @@ struct Stage {
 }
 
 impl Stage {
-    fn new(slice: u32) -> Stage {
+    pub fn new(slice: u32) -> Stage {
         let mut cluster = Cluster::new(Settings::default());
         cluster.nodes.iter_mut().for_each(|node| node.slice = slice);
-        Stage { cluster, sessions: BTreeMap::new(), waiting: BTreeMap::new(), now: Mono(0) }
+        cluster.order(Op::Edit(Versions::BUILD.first_agreement()).encode());
+        Stage {
+            cluster,
+            arbiter: Arbiter::default(),
+            sessions: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            now: Mono(0),
+        }
+    }
+
+    pub fn command(&mut self, command: &str) {
+        match command {
+            "queues" => {
+                for node in &mut self.cluster.nodes {
+                    node.local.queues.cluster = Member::new(std::time::Duration::from_secs(1));
+                }
+            }
+            "new leader" => self.arbiter = Arbiter::default(),
+            "import" => reimport(&mut self.cluster.nodes[2]),
+            other => panic!("there is no command '{other}'"),
+        }
+    }
+
+    pub fn waits(&self, name: char) -> bool {
+        self.waiting.contains_key(&name)
+    }
+
+    /// Carries the messages of the row queues.
+    fn deliver(&mut self) {
+        for node in &mut self.cluster.nodes {
+            for letter in node.local.queues.letters(node.store.applied()) {
+                self.arbiter.take(self.now, node.local.slot(), letter);
+            }
+        }
+        for (to, answer) in self.arbiter.answers() {
+            let node = &mut self.cluster.nodes[to.at()];
+            node.local.queues.cluster.take(self.now, answer, node.store.applied());
+        }
     }
 
     /// Runs a session until it has its answer; `None` if it waits.
@@ -45,7 +86,7 @@ impl Stage {
     }
 
     /// Runs one line of a script, and then the sessions that it has woken.
-    fn play(&mut self, line: &str, out: &mut String) {
+    pub fn play(&mut self, line: &str, out: &mut String) {
         let name = line.chars().next().expect("a line begins with a name");
         if let Some((_, text)) = line.split_once("> ") {
             let slot = slot(if name < 'x' { 1 } else { 2 });
@@ -58,6 +99,7 @@ impl Stage {
         }
         let (mut called, mut answers) = (VecDeque::from([u64::from(name)]), BTreeMap::new());
         loop {
+            self.deliver();
             called.extend(self.cluster.nodes.iter_mut().flat_map(|node| node.local.queues.called()));
             let Some(name) = called.pop_front().map(|number| char::from(number as u8)) else { break };
             answers.extend(self.run(name).map(|answer| (name, answer)));
@@ -92,8 +134,11 @@ fn played(script: &str, slice: u32) -> String {
         if line.starts_with("##") {
             stage = Stage::new(slice);
         }
+        if let Some(command) = line.strip_prefix("! ") {
+            stage.command(command);
+        }
         let is_input = line.get(1..).is_some_and(|rest| rest.starts_with("> ") || rest == " times out");
-        if is_input || line.is_empty() || line.starts_with('#') {
+        if is_input || line.is_empty() || line.starts_with(['#', '!']) {
             writeln!(out, "{line}").expect("it is a string");
         }
         if is_input {

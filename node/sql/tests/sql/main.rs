@@ -4,6 +4,7 @@
 
 mod add;
 mod catalogue;
+mod exclusion;
 mod export;
 mod foreign;
 mod ids;

@@ -53,6 +53,12 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::NewRowPassedOver | Bug::WriteSeesSnapshot | Bug::GapNotLocked | Bug::MissedKeyNotCertified => {
             "locks::scripts_of_several_sessions"
         }
+        Bug::LockLeavesNoMark
+        | Bug::ImportForgetsMarks
+        | Bug::WriteIgnoresMarks
+        | Bug::IndexGapIgnored
+        | Bug::SnapshotOlderThanLock
+        | Bug::ReaderNotCertified => "locks::scripts_of_several_sessions",
         Bug::IdMarkLost => "ids::no_id_is_handed_out_twice_nor_outside_its_class",
     })
 }

@@ -16,6 +16,7 @@ fn write_set() -> impl Strategy<Value = Op> {
             table,
             key,
             read_at: Seqno(100 + delta),
+            locked_at: Seqno(100 + delta),
             change: match kind {
                 0 => RowChange::Insert(value),
                 1 => RowChange::Update { before, cells: vec![(3, value.clone()), (7, value)] },
@@ -41,11 +42,17 @@ fn write_set() -> impl Strategy<Value = Op> {
     (
         proptest::collection::vec(row, 0..5),
         proptest::collection::vec(read, 0..5),
-        proptest::collection::vec(range, 0..5),
+        proptest::collection::vec(range, 0..7),
+        any::<bool>(),
     )
-        .prop_map(|(rows, reads, ranges)| {
+        .prop_map(|(mut rows, reads, mut ranges, checks_marks)| {
+            let locked = ranges.split_off(ranges.len().div_ceil(2));
+            let kinds = [LockKind::Shared, LockKind::Exclusive, LockKind::Gap];
+            let locks = kinds.into_iter().zip(locked).map(|(kind, keys)| HeldLock { kind, keys }).collect();
+            rows.iter_mut().for_each(|row| row.locked_at.0 += u64::from(checks_marks));
+
             let tables = vec![(TableId(1), 1), (TableId(70_000), 3)];
-            Op::WriteSet(WriteSet { read_at: Seqno(100), tables, rows, reads, ranges })
+            Op::WriteSet(WriteSet { read_at: Seqno(100), tables, rows, reads, ranges, locks, checks_marks })
         })
 }
 
@@ -56,7 +63,7 @@ proptest! {
     }
 
     #[test]
-    fn no_bytes_panic_the_decoder(bytes: Vec<u8>, kind in 1..7_u8) {
+    fn no_bytes_panic_the_decoder(bytes: Vec<u8>, kind in prop_oneof![1..7_u8, Just(25)]) {
         let _ = Op::decode(&Bytes::from(bytes.clone()));
         let _ = Op::decode(&Bytes::from([vec![VERSION, kind], bytes].concat()));
     }
@@ -187,12 +194,14 @@ fn the_bytes_are_these() {
                 table: 0,
                 key: Bytes::from_static(b"k"),
                 read_at: Seqno(300),
+                locked_at: Seqno(300),
                 change: RowChange::Update { before: 0x0102, cells: vec![(1, Bytes::from_static(b"v"))] },
             },
             RowOp {
                 table: 0,
                 key: Bytes::from_static(b"l"),
                 read_at: Seqno(305),
+                locked_at: Seqno(305),
                 change: RowChange::Insert(Bytes::from_static(b"row")),
             },
         ],
@@ -204,6 +213,7 @@ fn the_bytes_are_these() {
             to: None,
             read_at: Seqno(300),
         }],
+        ..WriteSet::default()
     });
     let hex: String = op.encode().iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(

@@ -145,7 +145,7 @@ fn operation(draft: &Draft, oracle: &Oracle, at: impl Fn(u64) -> u64) -> (Bytes,
             },
         };
         wrote.insert(*id, *delete);
-        set.rows.push(RowOp { table: 0, key: key_of(*id), read_at: Seqno(read_at), change });
+        set.rows.push(RowOp::new(0, key_of(*id), Seqno(read_at), change));
     }
     for (id, lag) in &draft.reads {
         set.reads.push(ReadKey { table: 0, key: key_of(*id), read_at: Seqno(at(*lag)), held: false });
@@ -290,7 +290,7 @@ fn bytes_that_are_no_operation_are_refused_by_all() {
 }
 
 fn one_row(change: RowChange, read_at: u64) -> Bytes {
-    let row = RowOp { table: 0, key: key_of(1), read_at: Seqno(read_at), change };
+    let row = RowOp::new(0, key_of(1), Seqno(read_at), change);
     let set = WriteSet {
         read_at: Seqno(read_at),
         tables: vec![(TableId(1), 1)],
@@ -339,7 +339,7 @@ fn tombstones_beyond_their_bytes_are_forgotten_oldest_first() {
         Op::WriteSet(WriteSet {
             read_at: Seqno(read_at),
             tables: vec![(TableId(1), 1)],
-            rows: vec![RowOp { table: 0, key: key_of(id), read_at: Seqno(read_at), change }],
+            rows: vec![RowOp::new(0, key_of(id), Seqno(read_at), change)],
             ..WriteSet::default()
         })
         .encode()

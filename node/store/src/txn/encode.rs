@@ -48,7 +48,7 @@ impl Txn {
                         continue;
                     }
                 };
-                set.rows.push(RowOp { table, key, read_at, change });
+                set.rows.push(RowOp { table, key, read_at, locked_at: write.locked_at, change });
             }
             for (key, read_at) in &part.held {
                 if !part.writes.contains_key(key) {
@@ -75,15 +75,17 @@ impl Txn {
                 });
             }
         }
+        self.add_locks(store, &mut set);
         if zoo::on(Bug::LastSeenAtCommit) {
             let at = store.applied();
-            set.rows.iter_mut().for_each(|row| row.read_at = at);
+            set.rows.iter_mut().for_each(|row| (row.read_at, row.locked_at) = (at, at));
             set.reads.iter_mut().for_each(|read| read.read_at = at);
             set.ranges.iter_mut().for_each(|range| range.read_at = at);
         }
         let rows = set.rows.iter().map(|row| row.read_at);
         let reads = set.reads.iter().map(|read| read.read_at);
-        let ranges = set.ranges.iter().map(|range| range.read_at);
+        let ranges =
+            set.ranges.iter().chain(set.locks.iter().map(|lock| &lock.keys)).map(|range| range.read_at);
         set.read_at = rows.chain(reads).chain(ranges).min().expect("a write was read for");
         Some(set)
     }

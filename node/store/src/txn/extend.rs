@@ -7,11 +7,11 @@
 use crate::op::{ReadKey, ReadRange, WriteSet};
 use crate::store::Store;
 use crate::stored::Version;
-use crate::table::TableId;
+use crate::table::{TableId, TableInfo};
 use crate::txn::Txn;
 use crate::txn::locking::missed_range;
-use crate::zoo;
 use crate::zoo::Bug;
+use crate::{index, key, names, zoo};
 use plait_base::{Bytes, Seqno, Slot};
 use std::collections::BTreeSet;
 
@@ -23,8 +23,11 @@ const RANGES_MAX: usize = 512;
 const LOOKS_MAX: u32 = 16_384;
 /// Maximum number of keys for which one statement asks the queues of the cluster.
 const LOCKED_MAX: usize = 1_000;
+/// A write that leaves more rows unchanged is hardly meant as a lock, and asks for none.
+const UNCHANGED_MAX: usize = 16;
 
-type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
+/// A table, an index and two bounds. The read is known to give the same result up to the seqno.
+type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>, Seqno);
 
 /// The keys and ranges that were read without a lock. They are not certified.
 #[derive(Debug, Default)]
@@ -33,6 +36,8 @@ pub(super) struct UnlockedReads {
     ranges: Vec<Range>,
     /// True if some reads are not tracked. The snapshot then cannot be extended.
     lost_count: bool,
+    /// True if a result depends on which tables exist.
+    pub has_read_catalogue: bool,
 }
 
 impl UnlockedReads {
@@ -48,15 +53,32 @@ impl UnlockedReads {
     }
 
     pub fn range(&mut self, table: TableId, index: Option<usize>, from: Vec<u8>, to: Option<Vec<u8>>) {
-        if let Some((.., last)) =
+        self.range_until((table, index, from, to, Seqno::ZERO));
+    }
+
+    pub fn range_until(&mut self, (table, index, from, to, until): Range) {
+        if let Some((.., last, last_until)) =
             self.ranges.last_mut().filter(|last| (last.0, last.1, &last.2) == (table, index, &from))
         {
             // An interrupted scan was resumed, so extend the range already recorded for it.
             *last = last.take().zip(to).map(|(a, b)| a.max(b));
+            *last_until = until.min(*last_until);
         } else if self.ranges.len() < RANGES_MAX {
-            self.ranges.push((table, index, from, to));
+            self.ranges.push((table, index, from, to, until));
         } else {
             self.give_up();
+        }
+    }
+
+    /// Tracks the key and the unique values of a write that is undone.
+    pub fn undone(&mut self, info: &TableInfo, key: &[u8], row: Option<&[u8]>) {
+        self.key(info.id, key);
+
+        for (number, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
+            if let Some((value, false)) = row.map(|row| index::place_of(info, def, row)) {
+                let past = key::past(&value);
+                self.range(info.id, Some(number), value, Some(past));
+            }
         }
     }
 
@@ -77,7 +99,7 @@ impl UnlockedReads {
         !self.lost_count
     }
 
-    pub fn give_up(&mut self) {
+    fn give_up(&mut self) {
         self.lost_count = true;
     }
 
@@ -98,9 +120,19 @@ impl Txn {
         }
     }
 
-    /// Keys that the current statement has read `FOR UPDATE`.
+    pub(super) fn note_unchanged(&mut self, table: TableId, key: &[u8]) {
+        if self.unchanged.len() <= UNCHANGED_MAX {
+            self.unchanged.push((table, key.to_vec()));
+        }
+    }
+
+    /// Keys that the current statement has locked on purpose: with `FOR UPDATE`, or with a small write that changes nothing.
     pub fn locked_keys(&self) -> &[(TableId, Vec<u8>)] {
-        &self.locked
+        if self.has_touched() || self.unchanged.len() > UNCHANGED_MAX {
+            &self.locked
+        } else {
+            &self.unchanged
+        }
     }
 
     /// The tables whose rows the current statement has written or read. A table is missing if its reads are not
@@ -122,7 +154,7 @@ impl Txn {
     pub fn may_have_read_too_new(&self, store: &Store) -> bool {
         let (Some((table, key)), Some(at)) = (&self.too_new, self.snapshot) else { return false };
         let version = store.tables.get(table).and_then(|table| table.rows.get(&key[..])?.at(at));
-        let covers = |(id, index, from, to): &Range| {
+        let covers = |(id, index, from, to, _): &Range| {
             (id, *index) == (table, None) && from <= key && to.as_ref().is_none_or(|to| key < to)
         };
         let reads = &self.unlocked;
@@ -140,16 +172,16 @@ impl Txn {
         if now <= at || self.sees_newest() || self.unlocked.lost_count {
             return false;
         }
+        if self.unlocked.has_read_catalogue && has_other_tables(store, at) {
+            return false;
+        }
         let mut set = WriteSet::default();
         let place = |set: &mut WriteSet, id: TableId| {
             let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
             let version = table.info().schema_version;
             // The snapshot must not move past an ALTER, because the transaction has already seen the old columns.
             table.head_at(at).filter(|then| then.info.schema_version == version)?;
-            Some(set.tables.iter().position(|table| *table == (id, version)).unwrap_or_else(|| {
-                set.tables.push((id, version));
-                set.tables.len() - 1
-            }))
+            Some(set.table_number(id, version))
         };
         for (id, part) in &self.tables {
             let Some(table) = place(&mut set, *id).filter(|at| set.tables[*at].1 == part.info.schema_version)
@@ -180,17 +212,17 @@ impl Txn {
             let key = Bytes::copy_from_slice(key);
             set.reads.push(ReadKey { table, key, read_at: at, held: false });
         }
-        for (id, index, from, to) in &self.unlocked.ranges {
+        for (id, index, from, to, until) in &self.unlocked.ranges {
             if zoo::on(Bug::SnapshotMovesPastScan) {
                 break;
             }
             let Some(table) = place(&mut set, *id) else { return false };
             let (from, to) = (Bytes::copy_from_slice(from), to.as_deref().map(Bytes::copy_from_slice));
-            set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at });
+            set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at.max(*until) });
         }
         let (mut budget, origin) = (LOOKS_MAX, Slot::ALL[0]);
         let stands = set.reads.iter().all(|read| store.certify_read(&set, read, origin).is_ok())
-            && (0..set.ranges.len()).all(|range| {
+            && set.ranges.iter().all(|range| {
                 matches!(store.certify_range(&set, range, &mut None, origin, &mut budget), Some(Ok(())))
             });
         let moves = stands || zoo::on(Bug::SnapshotMovesBlindly);
@@ -199,4 +231,13 @@ impl Txn {
         }
         moves
     }
+}
+
+/// Returns whether a table that clients see was created, altered or dropped after `at`.
+fn has_other_tables(store: &Store, at: Seqno) -> bool {
+    let versions = |at| {
+        let visible = store.tables(at).into_iter().filter(|info| !names::is_hidden(info.name()));
+        visible.map(|info| (info.id, info.schema_version))
+    };
+    store.catalogue_changed() > at && versions(at).ne(versions(store.applied()))
 }

@@ -97,14 +97,19 @@ impl Txn {
             Some(Path::Row) => return Ok(self.hold(store, &parent, place)),
             Some(path) => scan(&parent, path, place),
         };
-        let mut found = false;
+        let mut found = None;
         // The parent is found by a unique key. The scan reads only one row, so it needs no budget.
         let mut all = u32::MAX;
-        self.walk(store, &mut scan, &mut all, &mut |_, _| {
-            found = true;
+        self.walk(store, &mut scan, &mut all, &mut |key, _| {
+            found = Some(key.to_vec());
             ControlFlow::Break(())
         })?;
-        Ok(found)
+
+        // Galera's rules certify no single read, and the index's range would not show that the parent has left it.
+        if let Some(row) = found.as_ref().filter(|_| self.galera) {
+            self.note_range(&Scan { index: None, ..scan }, row.clone(), Some(key::after(row)));
+        }
+        Ok(found.is_some())
     }
 
     /// Returns whether a row exists now, even if it is newer than the snapshot. If the row exists, certification
@@ -117,7 +122,7 @@ impl Txn {
         let version = entry(store, info, key).and_then(|entry| entry.at(now));
         let there = version.is_some_and(Version::is_row);
         match there {
-            true => self.lock((info.id, None), key, LockMode::Shared),
+            true => self.locking_for(None, |txn| txn.lock((info.id, None), key, LockMode::Shared)),
             false => self.lock_absent(store, info, key, LockMode::Shared),
         }
         if let Some(version) = version {

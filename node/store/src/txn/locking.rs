@@ -9,13 +9,16 @@
 //! | with a locking clause, at `SERIALIZABLE`, or for a foreign key | its rows and its whole range |
 //! | with a locking clause at `READ COMMITTED` | the rows that match |
 //! | the search of a write | the values of a key that it looked for and did not find |
+//!
+//! The locks are certified too, except for those of a foreign key, those beyond the searched range, and those that an UPDATE or
+//! DELETE without a key takes on the rest of its table.
 
 use crate::error::Error;
 use crate::op::{ReadRange, WriteSet};
 use crate::store::Store;
 use crate::stored::{Entry, Version};
 use crate::table::{Table, TableInfo};
-use crate::txn::locks::{KeyRange, LockMode, Locking, Wanted, is_unique_value, lock_key};
+use crate::txn::locks::{KeyRange, LockMode, LockPurpose, Locking, Wanted, is_unique_value, lock_key};
 use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Noted, Part, Scan, Txn, Visitor, Walk};
 use crate::zoo::{self, Bug};
@@ -57,6 +60,8 @@ struct Trail {
     newest: Seqno,
     /// The key and the seqno of a row that is too new.
     lost: Option<(Vec<u8>, Seqno)>,
+    /// The seqno and the key of the newest row that is too new, but does not match.
+    passed: Option<(Seqno, Vec<u8>)>,
     ended: Walk,
 }
 
@@ -84,6 +89,23 @@ impl Scan {
     /// Returns whether the scan looks for one value of the first columns of its index.
     fn is_equality(&self) -> bool {
         !self.from.is_empty() && self.to.as_deref().is_some_and(|to| key::is_past(to, &self.from))
+    }
+
+    /// Returns whether the scan looks for one whole value of a unique secondary index.
+    fn is_unique_lookup(&self) -> bool {
+        self.is_equality()
+            && self.index.is_some_and(|at| is_unique_value(&self.info.def.indexes[at], &self.from))
+    }
+
+    /// The purpose of the scan's locks. A write without a key would conflict with every other write to its table, so it
+    /// certifies only the rows that it goes on to write.
+    fn purpose(&self, rules: Rules) -> Option<LockPurpose> {
+        let is_whole = self.from.is_empty() && self.to.is_none();
+        match rules.locking.purpose() {
+            _ if self.foreign => None,
+            Some(LockPurpose::Write) if is_whole && !rules.certified => None,
+            purpose => purpose,
+        }
     }
 
     fn is_fulltext(&self) -> bool {
@@ -175,6 +197,7 @@ impl Txn {
     /// Requests the gap in which a primary key would be.
     pub(super) fn lock_absent(&mut self, store: &Store, info: &TableInfo, key: &[u8], mode: LockMode) {
         let (keys, keep) = (KeyRange::between(key, key), self.locks_gaps());
+        self.certified.has_unlocked_reads |= !keep;
         self.want((info.id, None), Wanted::Searched { keys, rows: None, mode, backwards: false, keep });
         if keep {
             self.lock_gap_below(store, info, None, key);
@@ -188,12 +211,13 @@ impl Txn {
         if self.isolation != Isolation::ReadCommitted || locking.mode().is_none() {
             return;
         }
+        self.certified.has_unlocked_reads = true;
         if let Some(request) = self.requests.last_mut().filter(|it| it.space == (info.id, None))
-            && !locking.is_clause()
             && let Wanted::Key { key: locked, keep, .. } = &mut request.wanted
             && **locked == *key
         {
-            *keep = false;
+            *keep = locking.is_clause();
+            request.purpose = None;
         }
         self.locked.pop_if(|last| (last.0, &*last.1) == (info.id, key));
         if self
@@ -227,13 +251,21 @@ impl Txn {
         let (rules, table) = (self.rules(locking, mode, scan.foreign), self.unaltered(store, &scan.info)?);
         let before = *budget;
         let trail = self.visit(table, scan, rules, budget, matches, each);
-        self.lock_trail(store, scan, rules, &trail);
+
+        let purpose = scan.purpose(rules);
+        self.locking_for(purpose, |txn| txn.lock_trail(store, scan, rules, &trail));
+        let locks_range = purpose.is_some() && rules.gaps && !scan.is_fulltext();
+        self.certified.has_unlocked_reads |= !rules.certified && !locks_range;
+        if let Some((seqno, key)) = &trail.passed {
+            self.certified.follow(*seqno, scan.info.id, key);
+        }
+
         let was_short = scan.looked <= STEPWISE_MAX;
         scan.looked += u64::from(before - *budget);
         let is_long = was_short && scan.looked > STEPWISE_MAX && trail.ended != Walk::End;
         if is_long && scan.goes_to_end && rules.gaps && scan.index.is_none() {
             let rest = scan.stretch(trail.last.as_deref(), None);
-            self.lock_searched(scan, rest.clone(), Some(rest), rules.mode);
+            self.locking_for(purpose, |txn| txn.lock_searched(scan, rest.clone(), Some(rest), rules.mode));
         }
         self.rows_in_runs[0] += trail.run;
         self.rest_on(trail.newest);
@@ -282,6 +314,7 @@ impl Txn {
             last: None,
             newest,
             lost: None,
+            passed: None,
             ended: Walk::End,
         };
         let ([mut theirs, mut own], mut last) = (entries(table, part, scan), None);
@@ -319,6 +352,8 @@ impl Txn {
                     let mut both = row.iter().chain(&new);
                     if rules.certified && def.is_none() || both.any(|row| rules.certified || matches(row)) {
                         trail.lost = Some((key.to_vec(), versions.newest.seqno));
+                    } else if rules.gaps {
+                        trail.passed = trail.passed.max(Some((versions.newest.seqno, key.to_vec())));
                     }
                     (is_row, row) = (new.is_some(), None);
                 }
@@ -371,18 +406,22 @@ impl Txn {
             self.lock_searched(scan, scan.stretch(after, Some(last)), Some(rows), rules.mode);
             after = Some(last);
         } else {
+            // The row itself keeps others away from its unique value.
+            let of_gaps = self.purpose.filter(|_| !scan.is_unique_lookup());
             for (entry, keep) in &trail.rows {
-                self.lock_searched(scan, scan.stretch(after, Some(entry)), None, rules.mode);
-                self.lock_entry(scan, entry, rules.mode, *keep);
+                let gap = scan.stretch(after, Some(entry));
+                self.locking_for(of_gaps, |txn| txn.lock_searched(scan, gap, None, rules.mode));
+
+                let of_row = self.purpose.filter(|_| *keep);
+                self.locking_for(of_row, |txn| txn.lock_entry(scan, entry, rules.mode, *keep));
                 after = Some(entry);
             }
         }
         let last = trail.last.as_deref().or(after);
         if trail.ended == Walk::End {
-            let is_unique = index.is_some_and(|at| is_unique_value(&info.def.indexes[at], &scan.from));
-            if !(is_unique && scan.is_equality() && (scan.has_found || !trail.rows.is_empty())) {
+            if !(scan.is_unique_lookup() && (scan.has_found || !trail.rows.is_empty())) {
                 self.lock_searched(scan, scan.stretch(after, None), None, rules.mode);
-                self.lock_beyond(store, scan, rules);
+                self.locking_for(None, |txn| txn.lock_beyond(store, scan, rules));
             }
             return;
         }
@@ -480,7 +519,8 @@ impl Txn {
                 }
                 let ranges = vec![missed_range(0, *index, values, *read_at)];
                 let set = WriteSet { tables: vec![(*id, version)], ranges, ..WriteSet::default() };
-                let verdict = store.certify_range(&set, 0, &mut None, Slot::ALL[0], &mut { u32::MAX });
+                let verdict =
+                    store.certify_range(&set, &set.ranges[0], &mut None, Slot::ALL[0], &mut { u32::MAX });
                 !matches!(verdict, Some(Err(Error::Conflict { winner, .. })) if is_local(winner))
             });
         }

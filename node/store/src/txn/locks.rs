@@ -2,7 +2,7 @@
 //!
 //! A transaction only lists its requests, in the order in which it met the rows. The session takes them after each
 //! time slice, before anything else runs, and undoes the statement if one of them must wait.
-//! Invariant: certification never depends on a lock.
+//! Invariant: each lock is certified too (`certified`), unless its request has no [`LockPurpose`].
 //! A key of the primary index stands for its row. In a secondary index, the key of a lock is the index entry; in a unique
 //! index it is only the unique value, so two rows with that value want the same lock.
 //! Not here: who holds what, and who waits (the SQL crate).
@@ -55,6 +55,28 @@ impl Locking {
     pub(super) fn is_clause(self) -> bool {
         matches!(self, Locking::ForShare | Locking::ForUpdate)
     }
+
+    pub(super) fn purpose(self) -> Option<LockPurpose> {
+        match self {
+            Locking::None | Locking::Skipping => None,
+            Locking::Source => Some(LockPurpose::Source),
+            Locking::Update | Locking::Delete => Some(LockPurpose::Write),
+            Locking::ForShare => Some(LockPurpose::ForShare),
+            Locking::ForUpdate => Some(LockPurpose::ForUpdate),
+        }
+    }
+}
+
+/// The reason for a lock that holds in the whole cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockPurpose {
+    ForUpdate,
+    /// `FOR SHARE`, or any read at `SERIALIZABLE`.
+    ForShare,
+    /// A statement has read these keys to write others.
+    Source,
+    /// A statement has looked at these keys to write them.
+    Write,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -103,6 +125,8 @@ impl KeyRange {
 pub struct LockRequest {
     pub space: KeySpace,
     pub wanted: Wanted,
+    /// `None` if the lock holds only on this node.
+    pub purpose: Option<LockPurpose>,
 }
 
 /// A request without `keep` waits like any other, but leaves no lock.
@@ -178,10 +202,22 @@ impl Txn {
     }
 
     pub(super) fn want(&mut self, space: KeySpace, wanted: Wanted) {
-        let request = LockRequest { space, wanted };
+        let request = LockRequest { space, wanted, purpose: self.purpose };
         if self.lists_locks && self.requests.last() != Some(&request) {
             self.requests.push(request);
         }
+    }
+
+    /// Runs `work`, and gives its requests this purpose.
+    pub(super) fn locking_for<T>(
+        &mut self,
+        purpose: Option<LockPurpose>,
+        work: impl FnOnce(&mut Txn) -> T,
+    ) -> T {
+        let outer = std::mem::replace(&mut self.purpose, purpose);
+        let result = work(self);
+        self.purpose = outer;
+        result
     }
 
     /// Returns whether searches keep others from inserting where they have looked.

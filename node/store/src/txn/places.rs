@@ -10,9 +10,11 @@ use crate::definition::{IndexDef, IndexPart};
 use crate::error::Error;
 use crate::fulltext::large::unindexed;
 use crate::index::stands;
+use crate::op::LockKind;
 use crate::store::Store;
 use crate::table::TableInfo;
-use crate::txn::locks::{LockMode, Undone};
+use crate::txn::held::LockedKeys;
+use crate::txn::locks::{KeyRange, LockMode, LockPurpose, Locking, Undone};
 use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
@@ -213,16 +215,30 @@ impl Txn {
         Ok(rivals)
     }
 
-    /// Records the unique values that one of the transaction's own rows gives up as reads, because it has found them free.
-    pub(super) fn note_vacated(&mut self, info: &Arc<TableInfo>, before: &[u8], now: Option<&[u8]>) {
+    /// Records the unique values that one of the transaction's own rows gives up. They count as read, because it has found
+    /// them free, and they have been locked since `locked_at`.
+    pub(super) fn note_vacated(
+        &mut self,
+        info: &Arc<TableInfo>,
+        before: &[u8],
+        now: Option<&[u8]>,
+        locked_at: Seqno,
+    ) {
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
             let (value, is_null) = index::place_of(info, def, before);
             if is_null || now.is_some_and(|row| index::place_of(info, def, row).0 == value) {
                 continue;
             }
 
-            let past = Some(key::past(&value));
-            let lookup = Scan::through(Arc::clone(info), n, value, past, false);
+            let keys = KeyRange { to: Some(key::past(&value)), from: value };
+            if self.lists_locks {
+                let locked = LockedKeys::range((info.id, Some(n)), LockKind::Exclusive, &keys);
+                self.certified.held.add(locked, locked_at, LockPurpose::Write);
+            }
+
+            let mut lookup = Scan::through(Arc::clone(info), n, keys.from, keys.to, false);
+            // This statement has not looked at newer rows with that value.
+            lookup.locking = Locking::Skipping;
             self.walked(&lookup, Walk::End, self.isolation == Isolation::Serializable);
         }
     }

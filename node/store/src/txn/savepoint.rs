@@ -1,9 +1,11 @@
 //! Savepoints of a transaction.
 
 use crate::error::Error;
+use crate::op::LockKind;
 use crate::table::TableId;
 use crate::txn::Txn;
-use crate::txn::locks::Undone;
+use crate::txn::held::LockedKeys;
+use crate::txn::locks::{LockPurpose, Undone};
 use crate::zoo::{self, Bug};
 
 /// Maximum number of savepoints in one transaction.
@@ -24,9 +26,7 @@ impl Txn {
 
     /// Undoes the writes since a moment of the current statement. Its reads stay recorded.
     pub fn undo_since(&mut self, mark: Mark) {
-        if self.undo.len() > mark.writes {
-            self.unlocked.give_up();
-        }
+        self.remember_undone(mark.writes);
         self.cascades.clear();
         self.chain.clear();
         self.undo_to(mark.writes, mark.bytes);
@@ -66,8 +66,7 @@ impl Txn {
         let at = at.ok_or_else(|| Txn::no_savepoint(name))?;
         self.savepoints.truncate(at + 1);
         let (_, length, bytes) = self.savepoints[at];
-        // The client has seen the results of the undone writes, so the snapshot must not move forward any more.
-        self.unlocked.give_up();
+        self.remember_undone(length);
         self.undo_to(length, bytes);
         self.undone = Some(Undone::ToSavepoint);
         Ok(())
@@ -92,6 +91,23 @@ impl Txn {
     pub(super) fn clear_undo(&mut self) {
         self.undo.clear();
         self.undo_bytes = 0;
+    }
+
+    /// Keeps what outlasts the writes that are about to be undone, from number `length` on. As in InnoDB, their rows stay
+    /// locked. And the client has seen their results, so their keys and unique values count as read.
+    pub(super) fn remember_undone(&mut self, length: usize) {
+        for (table, key, before) in self.undo.iter().skip(length) {
+            let part = &self.tables[table];
+            let write = &part.writes[key];
+
+            if self.lists_locks && before.is_none() && write.base.is_some() {
+                let row = LockedKeys::key((*table, None), LockKind::Exclusive, key);
+                self.certified.held.add(row, write.locked_at, LockPurpose::Write);
+            }
+            if self.unlocked.is_complete() {
+                self.unlocked.undone(&part.info, key, write.now.as_deref());
+            }
+        }
     }
 
     pub(super) fn undo_to(&mut self, length: usize, bytes: u64) {

@@ -199,13 +199,16 @@ impl Txn {
         };
         if certified {
             self.note_range(scan, from, to);
+        } else if self.locking(scan.locking).mode().is_some() {
+            // A locking scan has seen that no newer row matches.
+            self.unlocked.range_until((scan.info.id, scan.index, from, to, self.current));
         } else {
             self.unlocked.range(scan.info.id, scan.index, from, to);
         }
     }
 
     /// Marks the scanned range for certification.
-    fn note_range(&mut self, scan: &Scan, from: Vec<u8>, to: Option<Vec<u8>>) {
+    pub(super) fn note_range(&mut self, scan: &Scan, from: Vec<u8>, to: Option<Vec<u8>>) {
         let read_at = self.seen_by_writes();
         let Scan { index, foreign, .. } = *scan;
         let range = Range { index, from, to, read_at, foreign };

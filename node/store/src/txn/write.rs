@@ -6,9 +6,10 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::txn::locks::LockMode;
-use crate::txn::{Found, Isolation, Txn, Write};
+use crate::txn::{Found, Isolation, Txn, Write, entry};
 use crate::value::Value;
 use crate::{key, row};
+use plait_base::Seqno;
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -96,8 +97,11 @@ impl Txn {
         if self.unlocked.len().0 > self.unlocked_at_mark.0 {
             self.unlocked.written(id, &key);
         }
-        if let Some(before) = found.row.as_deref().filter(|_| found.own) {
-            self.note_vacated(info, before, now.as_deref());
+        if found.own {
+            let locked_at = self.renew_lock(store, info, &key);
+            if let Some(before) = &found.row {
+                self.note_vacated(info, before, now.as_deref(), locked_at);
+            }
         }
         let base = self.tables.get(&id).filter(|_| found.own).and_then(|part| part.writes[&key].base.clone());
         self.lock_entries(
@@ -121,11 +125,26 @@ impl Txn {
             part.moved(&key, None, now.as_deref());
             // If the key was already read in an earlier snapshot, certify it against that snapshot.
             let read_at = part.reads.get(&key).filter(|_| !galera).map_or(at, |read_at| at.min(*read_at));
-            part.writes.insert(key.clone(), Write { read_at, base: found.row, now });
+            part.writes
+                .insert(key.clone(), Write { read_at, locked_at: store.applied(), base: found.row, now });
             None
         };
         self.undo.push((id, key, before));
         Ok(())
+    }
+
+    /// Prepares a further write of a row, whose new index entries are locked only from now on. If the row's lock has held so
+    /// far, it counts as taken now. Returns its former position.
+    fn renew_lock(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Seqno {
+        let write = self.part(info).writes.get_mut(key).expect("it was found in the overlay");
+        let locked_at = write.locked_at;
+
+        let change = [write.base.as_deref(), write.now.as_deref()];
+        let is_overwritten = entry(store, info, key).is_some_and(|it| it.newest.seqno > locked_at);
+        if !is_overwritten && store.mark_against_change(info, key, change, locked_at).is_none() {
+            write.locked_at = store.applied();
+        }
+        locked_at
     }
 
     /// Inserts a row. Fails if its key already exists.
@@ -230,6 +249,9 @@ impl Txn {
         if found.row.as_ref() == Some(&after) {
             // The new row equals the old row, so nothing is written. The key is still certified.
             self.note_read(info, &key);
+            if !found.own {
+                self.note_unchanged(info.id, &key);
+            }
             return Ok(false);
         }
         self.parents(store, info, found.row.as_deref(), values)?;

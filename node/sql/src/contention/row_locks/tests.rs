@@ -17,7 +17,7 @@ impl RowLockTable {
     }
 
     fn ask_in(&mut self, me: u64, table: TableId, wanted: Wanted) -> RowLock {
-        match self.take(me, [LockRequest { space: (table, None), wanted }]) {
+        match self.take(me, [LockRequest { space: (table, None), wanted, purpose: None }]) {
             Ok(()) => RowLock::Held,
             Err(needed) => self.enqueue(me, needed, Wall(0)),
         }

@@ -1,0 +1,117 @@
+//! Lock marks: the record of the locks that committed transactions had on rows and gaps that they did not change.
+//!
+//! A changed row needs no mark, because its new version tells others that they are too late. A mark is stored as a
+//! tombstone of a hidden table, and its key names the locked range. So marks are hashed, exported, counted and purged like
+//! all tombstones, and no reader ever meets one. A [`RangeMap`] is their index in memory.
+//! Invariant: above the horizon, that index is the same on all nodes, also after an import.
+//! Not here: which marks refuse a write-set (`certify::locks`).
+//! Source: the index is the "timestamp cache" of CockroachDB, but replicated.
+
+mod range_map;
+
+pub(crate) use range_map::{RangeMap, Search};
+
+use crate::definition::{Column, ColumnType, TableDef};
+use crate::key::{self, Key};
+use crate::op::{LockKind, WriteSet};
+use crate::store::Store;
+use crate::txn::locks::KeySpace;
+use crate::zoo::{self, Bug};
+use plait_base::{Reader, Seqno, Writer};
+
+pub const TABLE: &str = "\0marks";
+/// The first rules under which a write-set names its locks.
+const LOCK_RULES: u16 = 5;
+/// A write-set leaves about so many marks at most. Beyond that, neighbouring locks share one mark.
+const MARKS_MAX: usize = 4_096;
+/// The memory of one range in the index.
+const RANGE_BYTES: u64 = 128;
+
+/// A range of keys, with its table, its index and its kind of lock in front of both ends.
+pub(crate) struct MarkRange {
+    pub from: Key,
+    pub to: Key,
+}
+
+impl MarkRange {
+    pub fn new((table, index): KeySpace, kind: LockKind, from: &[u8], to: Option<&[u8]>) -> MarkRange {
+        let mut prefix = Writer::new();
+        prefix.varint(table.0.into()).varint(index.map_or(0, |at| at as u64 + 1)).u8(kind as u8);
+
+        let prefixed = |key: &[u8]| Key::from(&[&prefix.0, key].concat()[..]);
+        let to = to.map_or_else(|| prefixed(&key::past(&[])), prefixed);
+        MarkRange { from: prefixed(from), to }
+    }
+
+    fn encode(&self) -> Vec<u8> {
+        let mut w = Writer::new();
+        w.bytes(&self.from).bytes(&self.to);
+        w.0
+    }
+
+    fn decode(stored: &[u8]) -> Option<MarkRange> {
+        let mut r = Reader::new(stored);
+        Some(MarkRange { from: r.bytes().ok()?.into(), to: r.bytes().ok()?.into() })
+    }
+}
+
+impl Store {
+    /// Returns whether all nodes know write-sets with locks.
+    pub fn certifies_locks(&self) -> bool {
+        self.rules >= LOCK_RULES
+    }
+
+    /// Leaves the next mark of a committed write-set, beginning with its lock number `at`. Returns the number of locks that
+    /// the mark covers, or 0 if the budget ran out first.
+    pub(crate) fn leave_mark(&mut self, set: &WriteSet, at: usize, seqno: Seqno, budget: &mut u32) -> usize {
+        let first = &set.locks[at];
+        let neighbours = set.locks[at..].iter().take(set.locks.len().div_ceil(MARKS_MAX));
+        let covered = neighbours.take_while(|it| (set.space(it), it.kind) == (set.space(first), first.kind));
+        let count = covered.clone().count();
+        if zoo::on(Bug::LockLeavesNoMark) {
+            return count;
+        }
+
+        let from = covered.clone().map(|it| &it.keys.from).fold(&first.keys.from, Ord::min);
+        let to = covered.map(|it| it.keys.to.as_deref()).reduce(later_end).flatten();
+        let mark = MarkRange::new(set.space(first), first.kind, from, to);
+        if !self.lock_marks.insert(&mark.from, &mark.to, seqno, budget) {
+            return 0;
+        }
+
+        if self.table(TABLE, seqno).is_none() {
+            self.create(seqno, &definition()).expect("no limit applies to a hidden table");
+        }
+        self.write_hidden(TABLE, mark.encode(), None, seqno);
+        count
+    }
+
+    /// Builds the index of the marks after an import.
+    pub(crate) fn index_marks(&mut self) {
+        let table = self.table(TABLE, self.newest).filter(|_| !zoo::on(Bug::ImportForgetsMarks));
+        let Some(table) = table.map(|info| info.id) else { return };
+
+        for (seqno, _, stored) in self.tombstones.iter().filter(|(_, id, _)| *id == table) {
+            let mark = MarkRange::decode(stored).expect("the rows match the hash of the state");
+            self.lock_marks.insert(&mark.from, &mark.to, *seqno, &mut { u32::MAX });
+        }
+    }
+
+    /// The memory of the index.
+    pub(crate) fn marks_bytes(&self) -> u64 {
+        let table = self.table(TABLE, self.newest);
+        let keys_bytes = table.map_or(0, |info| self.tables[&info.id].tombstone_bytes);
+        self.lock_marks.len() as u64 * RANGE_BYTES + 2 * keys_bytes
+    }
+}
+
+/// The later of two ends of ranges. `None` is the end of the index.
+pub(crate) fn later_end<K: Ord>(a: Option<K>, b: Option<K>) -> Option<K> {
+    a.zip(b).map(|(a, b)| a.max(b))
+}
+
+fn definition() -> TableDef {
+    let kind = ColumnType::Bytes { bytes_max: 255 };
+    let columns = vec![Column { name: "range".into(), kind, ..Column::default() }];
+    TableDef { name: TABLE.into(), columns, primary: vec![0], ..TableDef::default() }
+}
