@@ -246,6 +246,10 @@ fn what_was_not_seen_or_not_tried_is_not_valid() {
 
     has(doubt(sweep_checked(&cluster, "named-lock")), "use --real sql");
     has(
+        doubt(sweep(&cluster, &checkout("unchanged-write"), &[])),
+        "a race has met a write that changes nothing in shop.stock",
+    );
+    has(
         doubt(sweep(&cluster, &checkout("only-past-the-door"), &[])),
         "no request of the command came through",
     );

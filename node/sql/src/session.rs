@@ -416,7 +416,7 @@ impl Session {
                     watch::refused(&error, None, local, &mut self.vars);
                     return self.replay(job, txn.isolation(), log, then, error, ctx);
                 }
-                watch::committed(&txn, None, &mut self.vars);
+                watch::committed(&txn, None, store, &mut self.vars);
                 job.has_committed_transaction = true;
                 self.committed(job, store, ctx, then)
             }

@@ -25,6 +25,7 @@ mod certified;
 mod encode;
 mod extend;
 mod foreign;
+mod guards;
 mod held;
 mod keys;
 mod locking;

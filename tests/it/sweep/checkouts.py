@@ -90,6 +90,7 @@ def flooding():
     "old-read": subtract,
     "old-read-in-transaction": lambda: subtract(["BEGIN"], before_write=()),
     "named-lock": lambda: subtract(["SELECT GET_LOCK('stock', 10)"]),
+    "unchanged-write": lambda: send(["BEGIN", "UPDATE stock SET qty = qty", "SELECT COUNT(*) FROM orders", STORE, "COMMIT"]),
     "keyed": keyed,
     "plain": lambda: send(WHOLE),
     "past-the-door": lambda: (send(["SELECT qty FROM stock"], connect(NODE)), send(WHOLE)),

@@ -22,6 +22,7 @@ mod finding;
 mod idle;
 mod judge;
 mod junit;
+mod locks;
 mod peers;
 mod proxy;
 mod reaction;

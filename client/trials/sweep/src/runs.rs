@@ -18,6 +18,7 @@ use plait_control::aim::{Client, Kind, Naming, Order, REQUESTS_MAX, Request, Set
 use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
+use plait_control::ops::risks;
 use plait_control::process::mark::HELPER;
 use plait_control::service::Services;
 use plait_control::slot::Slot;
@@ -169,6 +170,8 @@ pub(crate) struct Runner<'a> {
     pub orders_made: u64,
     /// True if the SQL service is too good for races that depend on locks.
     pub shares_locks: bool,
+    /// The risks that the nodes had counted before the sweep.
+    pub earlier_risks: risks::Counts,
 
     pub checker: Checker,
     /// The clauses that two runs have shown, and that more references have not explained.
@@ -237,6 +240,7 @@ impl<'a> Runner<'a> {
             proved,
             orders_made: 0,
             shares_locks: Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none(),
+            earlier_risks: risks::counts(ctx).await?,
             checker: Checker::default(),
             confirmed: BTreeSet::new(),
             ignored: BTreeSet::new(),

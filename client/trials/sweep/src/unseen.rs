@@ -63,6 +63,9 @@ impl Unseen {
         unseen.add_servers(runner)?;
         unseen.add_workers(runner).await?;
         unseen.add_procedures(runner).await?;
+        if runner.shares_locks {
+            unseen.add_locks(runner.ctx, &runner.earlier_risks).await?;
+        }
         Ok(unseen)
     }
 

@@ -45,7 +45,7 @@ impl Session {
         {
             working.losses += 1;
             // A short statement can starve too, if it locks more than it changes.
-            let is_last_try = working.tries_left == 0 && !own.unchanged_locks().is_empty();
+            let is_last_try = working.tries_left == 0 && own.locks_bytes() > 0;
             if working.losses >= LOSSES && (working.spent >= SPENT || is_last_try) {
                 let used = own.tables_used().into_iter().filter_map(|id| store.name_of(id));
                 let tables = used.chain([&table[..]]).filter(|name| !names::is_hidden(name));

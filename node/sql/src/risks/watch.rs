@@ -157,8 +157,14 @@ fn main_table(txn: &Txn) -> Option<&str> {
 }
 
 /// A transaction has committed.
-pub(crate) fn committed(txn: &Txn, request: Option<&str>, vars: &mut Vars) {
+pub(crate) fn committed(txn: &Txn, request: Option<&str>, store: &Store, vars: &mut Vars) {
     if_large(txn, request, vars);
+    // Until then a node can go back to a release that does not know these rules, and could not read its file.
+    if store.certifies_locks() {
+        for (table, rule) in txn.guards(store) {
+            notice(rule, Some(table), request, (0, 0), vars);
+        }
+    }
     // A single statement reads nothing before it writes.
     if txn.isolation() == Isolation::Serializable && request.is_none() {
         notice(Rule::Serializable, main_table(txn), None, (0, 0), vars);

@@ -243,7 +243,7 @@ impl Session {
             WaitsFor::Commit => match job.ruled(store) {
                 Ok(_) => {
                     if let Some(own) = &working.own {
-                        watch::committed(own, Some(job.text()), &mut self.vars);
+                        watch::committed(own, Some(job.text()), store, &mut self.vars);
                     }
                     self.finished(job, working, ctx, job.seqno)
                 }

@@ -86,6 +86,38 @@ fn locks_and_definitions_are_counted_without_their_values() {
 }
 
 #[test]
+fn each_lock_that_galera_does_not_certify_is_named() {
+    for (statements, rule) in [
+        ("SELECT v FROM t WHERE id = 1 FOR UPDATE", Some("UpdateLock")),
+        ("SELECT v FROM t FOR UPDATE; DELETE FROM t WHERE id = 1", Some("UpdateLock")),
+        ("SELECT v FROM t LOCK IN SHARE MODE", Some("SharedLock")),
+        (
+            "INSERT INTO log SELECT 7 FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM t WHERE id = 7)",
+            Some("SourceLock"),
+        ),
+        ("UPDATE t SET v = v WHERE id = 1; SELECT * FROM log", Some("UnchangedWrite")),
+        (
+            "INSERT INTO t VALUES (1, 0) ON DUPLICATE KEY UPDATE v = v; SELECT * FROM log",
+            Some("UnchangedWrite"),
+        ),
+        ("SELECT v FROM t WHERE id = 7 FOR UPDATE", Some("GapLock")),
+        ("DELETE FROM t WHERE id > 5; INSERT INTO t VALUES (7, 0)", Some("GapLock")),
+        ("SELECT v FROM t WHERE id = 1 FOR UPDATE; UPDATE t SET v = 0 WHERE id = 1", None),
+        ("SELECT v FROM t FOR UPDATE; UPDATE t SET v = 0 WHERE id < 9", None),
+        ("SELECT v FROM t WHERE id = 7 FOR UPDATE; INSERT INTO t VALUES (7, 0)", None),
+        ("UPDATE t SET v = v WHERE id = 1; DELETE FROM t WHERE id = 7", None),
+    ] {
+        let (mut cluster, mut a, _) = stock();
+        cluster.order(plait_store::Op::Edit(plait_store::Versions::BUILD.first_agreement()).encode());
+        all(&mut cluster, &mut a, "CREATE TABLE log (id INT PRIMARY KEY)");
+
+        all(&mut cluster, &mut a, &format!("BEGIN; {statements}; INSERT INTO log VALUES (1); COMMIT"));
+        let expected = Vec::from_iter(rule.map(|rule| format!("{rule}|shop.t||1x|0")));
+        assert_eq!(sightings(&mut cluster), expected, "{statements}");
+    }
+}
+
+#[test]
 fn a_large_transaction_counts_when_it_commits() {
     let (mut cluster, mut a, _) = stock();
     let rows = |from: u64| {

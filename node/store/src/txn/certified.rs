@@ -21,7 +21,6 @@ use crate::txn::locks::{LockMode, LockPurpose, LockRequest, Wanted};
 use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Seqno, Slot};
-use std::collections::BTreeSet;
 
 #[derive(Debug, Default)]
 pub(super) struct CertifiedLocks {
@@ -199,7 +198,7 @@ impl Txn {
     }
 
     /// The recorded locks, and those of the rows that were changed and changed back. Each has its position.
-    fn locks(&self) -> impl Iterator<Item = (LockedKeys, Seqno, LockPurpose)> {
+    pub(super) fn locks(&self) -> impl Iterator<Item = (LockedKeys, Seqno, LockPurpose)> {
         let recorded =
             self.certified.held.iter().map(|(keys, taken)| (keys.clone(), taken.at, taken.purpose));
         let restored = self.tables.iter().flat_map(|(id, part)| {
@@ -244,18 +243,6 @@ impl Txn {
             }
         }
         Some(Ok(()))
-    }
-
-    /// The table, the purpose and the kind of the locks on rows and gaps that the transaction has not changed.
-    pub fn unchanged_locks(&self) -> BTreeSet<(&str, LockPurpose, LockKind)> {
-        let mut found = BTreeSet::new();
-        for (keys, _, purpose) in self.locks() {
-            let part = &self.tables[&keys.space.0];
-            if !keys.row().and_then(|key| part.writes.get(key)).is_some_and(|write| write.changes()) {
-                found.insert((part.info.name(), purpose, keys.kind));
-            }
-        }
-        found
     }
 
     /// The memory that the recorded locks need until the commit is applied.

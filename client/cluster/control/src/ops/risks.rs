@@ -315,6 +315,25 @@ async fn ask_nodes(
     asked.join_all().await.into_iter().collect()
 }
 
+/// The number of sightings for each rule and table.
+pub type Counts = BTreeMap<(Rule, Option<String>), u64>;
+
+/// Adds up the sightings of the nodes that answer. Those that have found no room have no table.
+pub async fn counts(ctx: &Context) -> Res<Counts> {
+    let answers = ask_nodes(ctx, Cluster::load(&ctx.place)?.slots(), false).await;
+
+    let mut counts = Counts::new();
+    for (collected, _) in answers.into_values().flatten() {
+        for sighting in collected.sightings {
+            *counts.entry((sighting.rule, sighting.table)).or_default() += sighting.count;
+        }
+        for (rule, count) in collected.left_out {
+            *counts.entry((rule, None)).or_default() += count;
+        }
+    }
+    Ok(counts)
+}
+
 /// The risks of a running cluster.
 pub async fn of_cluster(ctx: &Context, ignore: &[Ignore]) -> Res<Report> {
     let cluster = Cluster::load(&ctx.place)?;

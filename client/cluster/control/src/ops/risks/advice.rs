@@ -2,13 +2,18 @@
 
 use super::Rule;
 
-pub(super) const RULES: [Rule; 12] = [
+pub(super) const RULES: [Rule; 17] = [
     Rule::Engine,
     Rule::Refused,
     Rule::NoPrimaryKey,
     Rule::LostUpdate,
     Rule::NamedLock,
     Rule::TableLock,
+    Rule::UpdateLock,
+    Rule::SharedLock,
+    Rule::SourceLock,
+    Rule::UnchangedWrite,
+    Rule::GapLock,
     Rule::Serializable,
     Rule::KeyNearEnd,
     Rule::BlockingDdl,
@@ -16,6 +21,9 @@ pub(super) const RULES: [Rule; 12] = [
     Rule::Conflict,
     Rule::UniqueKeyOnly,
 ];
+
+const CHANGE_A_ROW: &str = "If the lock guards a rule, let all its holders change one common row, as in SET version = version + 1, \
+                            or let a unique key enforce the rule.";
 
 pub(super) struct Advice {
     pub title: &'static str,
@@ -62,6 +70,35 @@ pub(super) fn of(rule: Rule) -> Advice {
              Cluster refuses LOCK TABLES in its default strict mode.",
             "Use a transaction. For a dump, use --single-transaction.",
         ),
+        Rule::UpdateLock => (
+            "FOR UPDATE on rows that stay unchanged",
+            "Galera certifies only changed rows. Clients of two nodes both get the lock, and both commit.",
+            CHANGE_A_ROW,
+        ),
+        Rule::SharedLock => (
+            "Shared locks",
+            "LOCK IN SHARE MODE holds on one node only. A client of another node can lock the row FOR UPDATE meanwhile, \
+             and both commit.",
+            CHANGE_A_ROW,
+        ),
+        Rule::SourceLock => (
+            "Writes that depend on rows that they only read",
+            "The source of INSERT … SELECT or of a subquery is locked on one node only. If two nodes commit at once, or \
+             one lags, INSERT … WHERE NOT EXISTS inserts twice.",
+            CHANGE_A_ROW,
+        ),
+        Rule::UnchangedWrite => (
+            "Writes that lock a row without changing it",
+            "An UPDATE or an upsert that changes nothing locks on one node only. It does not protect the other reads of \
+             its transaction.",
+            CHANGE_A_ROW,
+        ),
+        Rule::GapLock => (
+            "Gap locks",
+            "A range is locked on one node only. If two nodes commit at once, or one lags, both find it empty and both \
+             insert.",
+            CHANGE_A_ROW,
+        ),
         Rule::Serializable => (
             "SERIALIZABLE transactions",
             "Galera does not certify reads. A transaction can commit although another node has just changed a row that \
@@ -104,6 +141,7 @@ pub(super) fn of(rule: Rule) -> Advice {
 
 const TWO_ROWS: &str =
     "CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); INSERT INTO demo VALUES (1, 0), (2, 0)";
+const FOR_UPDATE: &str = "SELECT n FROM demo WHERE id = 1 FOR UPDATE";
 const MANY_ROWS: &str = "CREATE OR REPLACE TABLE other (id SERIAL); CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); \
                          INSERT INTO demo SELECT seq, 0 FROM seq_1_to_500000";
 
@@ -124,6 +162,30 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
         )
     };
     let count = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
+    let both_hold = |lock: &str, other_lock: &str| {
+        let book = |lock: &str| {
+            format!(
+                "BEGIN; {lock}; SELECT COUNT(*) INTO @n FROM other; DO SLEEP(3); INSERT INTO other (n) VALUES (@n); COMMIT"
+            )
+        };
+        vec![
+            on(1, &format!("{TWO_ROWS}; CREATE OR REPLACE TABLE other (id SERIAL, n INT)")),
+            on(2, count),
+            beside(1, &book(lock)),
+            on(2, &book(other_lock)),
+            wait(),
+            gives(2, "SET wsrep_sync_wait = 1; SELECT n FROM other", "0 and 0: neither has seen the other"),
+        ]
+    };
+    let both_insert = |insert: &dyn Fn(u8) -> String| {
+        vec![
+            on(1, TWO_ROWS),
+            gives(1, &format!("CREATE OR REPLACE TABLE other (a INT); {}", churn("other")), "makes n2 lag"),
+            on(1, &insert(3)),
+            on(2, &insert(4)),
+            gives(2, count, "4; one after the other, they would leave 3"),
+        ]
+    };
     let lines = match rule {
         Rule::Engine => vec![
             on(
@@ -160,6 +222,17 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
             timed(2, "DO SLEEP(1); UPDATE demo SET n = 1", "does not wait for the lock"),
             wait(),
         ],
+        Rule::UpdateLock => both_hold(FOR_UPDATE, FOR_UPDATE),
+        Rule::SharedLock => both_hold(FOR_UPDATE, "SELECT n FROM demo WHERE id = 1 LOCK IN SHARE MODE"),
+        Rule::UnchangedWrite => both_hold(FOR_UPDATE, "UPDATE demo SET n = n WHERE id = 1"),
+        Rule::SourceLock => both_insert(&|id| {
+            format!(
+                "INSERT INTO demo SELECT {id}, 0 FROM DUAL WHERE NOT EXISTS (SELECT 1 FROM demo WHERE id > 2)"
+            )
+        }),
+        Rule::GapLock => both_insert(&|id| {
+            format!("BEGIN; DELETE FROM demo WHERE id > 2; INSERT INTO demo VALUES ({id}, 0); COMMIT")
+        }),
         Rule::Serializable => {
             let skew = |id: u8| {
                 format!(
