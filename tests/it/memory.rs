@@ -2,6 +2,7 @@
 
 mod greedy;
 mod growth;
+mod locks;
 mod requests;
 mod restart;
 mod schema;
