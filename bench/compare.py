@@ -22,15 +22,18 @@ from publish import Table, markdown
 
 # A regression: even the best round of the last build is below this share of another build's worst.
 TOLERATED = 0.95
+# Rows whose names end like this are shown, but not compared.
+ABORTS = ", aborts"
 
 # Workloads, each with its operations a second.
 Rates = Iterator[tuple[str, float]]
 
 
 def sql(span: str) -> Rates:
-    workloads = "oltp_read_write,oltp_point_select,oltp_insert"
+    workloads = "oltp_read_write,oltp_write_only,oltp_point_select,oltp_insert,hot_row"
     for case in plait(f"bench sql --peer none --over three --threads 8 --for {span} --workloads {workloads}")["cases"]:
         yield case["workload"], case["sides"][0]["tps"]
+        yield case["workload"] + ABORTS, case["sides"][0]["errors_per_s"]
 
 
 def cache(_span: str) -> Rates:
@@ -101,6 +104,8 @@ def main() -> None:
 
     regressions = []
     for workload, row in table.items():
+        if workload.endswith(ABORTS):
+            continue
         for other in args.others:
             row[f"ratio to {other}"] = [new / old for new, old in zip(row[args.last], row[other], strict=True)]
             if max(row[args.last]) < TOLERATED * min(row[other]):
