@@ -141,7 +141,7 @@ impl Statement {
             return Err(Error::NotPrimary { why: why.clone() }.into());
         }
         self.nowait = compiled.needs.nowait;
-        if is_first && env.vars.locals.program.is_none() || compiled.needs.skips {
+        if is_first || compiled.needs.skips {
             env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, !is_first);
         }
         self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
