@@ -17,6 +17,7 @@ pub mod items;
 mod joins;
 pub(crate) mod lists;
 pub(crate) mod load;
+mod long_literals;
 pub(crate) mod name;
 pub(crate) mod program;
 pub(crate) mod rows;

@@ -6,6 +6,7 @@
 use crate::parse::blocks::statement_length;
 use crate::parse::dialect::MySql;
 use crate::parse::escapes::without_c_escapes;
+use crate::parse::long_literals;
 use crate::parse::rules::ExpressionRules;
 pub use crate::parse::source::Source;
 use crate::parse::source::versioned;
@@ -71,7 +72,11 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
     if sql.ends_with("--") {
         sql.to_mut().push(' ');
     }
-    let tokens = Tokenizer::new(&DIALECT, &without_c_escapes(&sql)).tokenize_with_location();
+    let tokens = {
+        let text = without_c_escapes(&sql);
+        long_literals::tokens(&text)
+            .map_or_else(|| Tokenizer::new(&DIALECT, &text).tokenize_with_location(), Ok)
+    };
     let mut tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
     let mut after_parenthesis = false;
     tokens.retain(|TokenWithSpan { token, .. }| {
