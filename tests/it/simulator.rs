@@ -60,16 +60,16 @@ fn a_recorded_seed_is_replayed_and_a_missing_one_is_searched_for() {
     let file = path.to_str().expect("a path of ours is text");
     let write = |text: &str| std::fs::write(file, text).expect("a temporary file");
     let zoo = |words: &[&str]| chaos(&[&["zoo", "--ranges", "1"], words].concat());
-    let has_searched = |ran: Ran| ran.err.contains("no recorded seed finds");
+    let searched = "no recorded seed finds";
 
     // With `--seeds 0`, only the recorded seed runs.
     write(r#"{"ClockReadBefore": 27}"#);
-    assert!(!has_searched(zoo(&["--replay", file, "--seeds", "0"]).ok()));
+    assert!(!zoo(&["--replay", file, "--seeds", "0"]).ok().err.contains(searched));
     write(r#"{"ClockReadBefore": 1}"#);
     assert_eq!(zoo(&["--replay", file, "--seeds", "0"]).code, Some(1));
 
     write(r#"{"ClockReadBefore": 27, "NoSync": null}"#);
-    assert!(has_searched(zoo(&["--record", file, "--bug", "NoSync"]).ok()));
+    assert!(zoo(&["--record", file, "--bug", "NoSync"]).ok().err.contains(searched));
     let replayed = zoo(&["--replay", file, "--seeds", "0"]).ok();
     assert!(replayed.out.contains("2 of 2 seen"), "{replayed}");
 
