@@ -384,7 +384,7 @@ impl<'a, 'e> Binder<'a, 'e> {
 
     /// Like [`demand`](Binder::demand), for a table by its name in the store. A temporary table needs no privilege.
     fn demand_for(&mut self, privilege: Privilege, stored: &str) -> Result<(), Error> {
-        if self.env.vars.temporary.table(stored).is_some() {
+        if self.view.is_none() && self.env.vars.temporary.table(stored).is_some() {
             return Ok(());
         }
         let database = self.env.vars.split(stored).0.to_owned();
@@ -396,7 +396,12 @@ impl<'a, 'e> Binder<'a, 'e> {
         self.may_read()?;
         let name = self.stored_name(name)?;
         self.demand_for(privilege, &name)?;
-        let table = self.env.table(&name)?;
+        let mut table = self.env.table(&name)?;
+        if table.temporary && self.view.is_some() {
+            // A view means the same in every session, so nothing hides its tables.
+            table = Table { info: self.env.txn.table(self.env.store, &name)?, temporary: false };
+            self.needs.once = true;
+        }
         self.needs.session |= table.temporary;
         if self.needs.tables.iter().all(|(known, _)| *known != name) {
             self.needs.tables.push((name, table.clone()));
