@@ -62,6 +62,7 @@ enum Stage {
     Reads,
     Ranges,
     Locks,
+    RowLocks,
     Write,
     Marks,
     Purge,
@@ -218,7 +219,7 @@ impl Store {
         }
         while work.stage != Stage::Purge && self.go_on_entering(budget) && *budget > 0 {
             let length = match work.stage {
-                Stage::Rows | Stage::Write => set.rows.len(),
+                Stage::Rows | Stage::RowLocks | Stage::Write => set.rows.len(),
                 Stage::Reads => set.reads.len(),
                 Stage::Ranges => set.ranges.len(),
                 Stage::Locks | Stage::Marks => set.locks.len(),
@@ -230,13 +231,18 @@ impl Store {
                     Stage::Rows => Stage::Reads,
                     Stage::Reads => Stage::Ranges,
                     Stage::Ranges => Stage::Locks,
-                    Stage::Locks => match work.growth.map(|growth| self.admit_write_set(&set, growth)) {
-                        Some(Err(error)) => {
-                            work.refuse(error);
-                            break;
+                    Stage::Locks if set.checks_marks && self.lock_marks.newest() > set.read_at => {
+                        Stage::RowLocks
+                    }
+                    Stage::Locks | Stage::RowLocks => {
+                        match work.growth.map(|growth| self.admit_write_set(&set, growth)) {
+                            Some(Err(error)) => {
+                                work.refuse(error);
+                                break;
+                            }
+                            _ => Stage::Write,
                         }
-                        _ => Stage::Write,
-                    },
+                    }
                     Stage::Write => Stage::Marks,
                     Stage::Marks | Stage::Purge => {
                         work.rule(Ok(Verdict::done(work.seqno)));
@@ -249,7 +255,6 @@ impl Store {
                 Stage::Rows => {
                     *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     self.certify_row(&set, work.at, origin)
-                        .and_then(|()| self.certify_row_lock(&set, &set.rows[work.at]))
                         .and_then(|()| self.certify_unique(&set, work.at, &mut work.taken, budget))
                         .map(|()| {
                             work.growth = work.growth.map(|sum| sum + self.growth(&set, &set.rows[work.at]))
@@ -271,6 +276,10 @@ impl Store {
                         Some(certified) => certified,
                         None => break,
                     }
+                }
+                Stage::RowLocks => {
+                    *budget = budget.saturating_sub(self.row_work(&set, work.at));
+                    self.certify_row_lock(&set, &set.rows[work.at])
                 }
                 Stage::Marks => {
                     work.at += self.leave_mark(&set, work.at, work.seqno, budget);

@@ -91,7 +91,7 @@ impl Store {
 
     /// Certifies a changed row against the marks. It must have passed [`certify_row`](Store::certify_row).
     pub(crate) fn certify_row_lock(&self, set: &WriteSet, op: &RowOp) -> Result<(), Error> {
-        if !set.checks_marks || self.lock_marks.newest() <= op.locked_at || zoo::on(Bug::WriteIgnoresMarks) {
+        if self.lock_marks.newest() <= op.locked_at || zoo::on(Bug::WriteIgnoresMarks) {
             return Ok(());
         }
 

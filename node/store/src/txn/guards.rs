@@ -48,12 +48,12 @@ impl Txn {
                     gaps.insert((keys.space.0, purpose));
                     continue;
                 }
+                (LockPurpose::Write, _) if !self.certified.has_unlocked_reads => continue,
                 _ if part.has_changed_all(store, &keys) => continue,
                 (LockPurpose::ForUpdate, _) => Rule::UpdateLock,
                 (LockPurpose::ForShare, _) => Rule::SharedLock,
                 (LockPurpose::Source, _) => Rule::SourceLock,
-                (LockPurpose::Write, _) if self.certified.has_unlocked_reads => Rule::UnchangedWrite,
-                (LockPurpose::Write, _) => continue,
+                (LockPurpose::Write, _) => Rule::UnchangedWrite,
             };
             found.insert((part.info.name(), rule));
         }
