@@ -141,50 +141,67 @@ pub(super) fn of(rule: Rule) -> Advice {
 
 const TWO_ROWS: &str =
     "CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); INSERT INTO demo VALUES (1, 0), (2, 0)";
+const COUNT: &str = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
 const FOR_UPDATE: &str = "SELECT n FROM demo WHERE id = 1 FOR UPDATE";
 const MANY_ROWS: &str = "CREATE OR REPLACE TABLE other (id SERIAL); CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY, n INT); \
                          INSERT INTO demo SELECT seq, 0 FROM seq_1_to_500000";
 
+fn on(node: u8, sql: &str) -> String {
+    format!("plait sql n{node} --name galera -e \"{sql}\"")
+}
+
+fn beside(node: u8, sql: &str) -> String {
+    on(node, sql) + " &"
+}
+
+fn gives(node: u8, sql: &str, result: &str) -> String {
+    format!("{}  # {result}", on(node, sql))
+}
+
+fn wait() -> String {
+    "wait".to_owned()
+}
+
+fn churn(table: &str) -> String {
+    format!("INSERT INTO {table} SELECT seq FROM seq_1_to_4000; DELETE FROM {table} ORDER BY a DESC")
+}
+
+/// Two nodes hold their locks at the same time.
+fn both_hold(lock: &str, other_lock: &str) -> Vec<String> {
+    let book = |lock: &str| {
+        format!(
+            "BEGIN; {lock}; SELECT COUNT(*) INTO @n FROM other; DO SLEEP(3); INSERT INTO other (n) VALUES (@n); COMMIT"
+        )
+    };
+    vec![
+        on(1, &format!("{TWO_ROWS}; CREATE OR REPLACE TABLE other (id SERIAL, n INT)")),
+        on(2, COUNT),
+        beside(1, &book(lock)),
+        on(2, &book(other_lock)),
+        wait(),
+        gives(2, "SET wsrep_sync_wait = 1; SELECT n FROM other", "0 and 0: neither has seen the other"),
+    ]
+}
+
+/// A node that lags inserts a row, although the other has just inserted one.
+fn both_insert(insert: &dyn Fn(u8) -> String) -> Vec<String> {
+    vec![
+        on(1, TWO_ROWS),
+        gives(1, &format!("CREATE OR REPLACE TABLE other (a INT); {}", churn("other")), "makes n2 lag"),
+        on(1, &insert(3)),
+        on(2, &insert(4)),
+        gives(2, COUNT, "4; one after the other, they would leave 3"),
+    ]
+}
+
 /// The commands for a rule. They start a cluster of their own, so they touch none of the user's data.
 pub(super) fn show(rule: Rule) -> Vec<String> {
-    let on = |node: u8, sql: &str| format!("plait sql n{node} --name galera -e \"{sql}\"");
-    let beside = |node: u8, sql: &str| on(node, sql) + " &";
-    let gives = |node: u8, sql: &str, result: &str| format!("{}  # {result}", on(node, sql));
     let timed = |node: u8, sql: &str, result: &str| format!("time {}", gives(node, sql, result));
-    let wait = || "wait".to_owned();
-    let churn = |table: &str| {
-        format!("INSERT INTO {table} SELECT seq FROM seq_1_to_4000; DELETE FROM {table} ORDER BY a DESC")
-    };
     let stale_write = |isolation: &str| {
         format!(
             "SET innodb_snapshot_isolation = {isolation}; BEGIN; SELECT MAX(n) INTO @n FROM demo; DO SLEEP(3); \
              UPDATE demo SET n = @n + 1; COMMIT"
         )
-    };
-    let count = "SET wsrep_sync_wait = 1; SELECT COUNT(*) FROM demo";
-    let both_hold = |lock: &str, other_lock: &str| {
-        let book = |lock: &str| {
-            format!(
-                "BEGIN; {lock}; SELECT COUNT(*) INTO @n FROM other; DO SLEEP(3); INSERT INTO other (n) VALUES (@n); COMMIT"
-            )
-        };
-        vec![
-            on(1, &format!("{TWO_ROWS}; CREATE OR REPLACE TABLE other (id SERIAL, n INT)")),
-            on(2, count),
-            beside(1, &book(lock)),
-            on(2, &book(other_lock)),
-            wait(),
-            gives(2, "SET wsrep_sync_wait = 1; SELECT n FROM other", "0 and 0: neither has seen the other"),
-        ]
-    };
-    let both_insert = |insert: &dyn Fn(u8) -> String| {
-        vec![
-            on(1, TWO_ROWS),
-            gives(1, &format!("CREATE OR REPLACE TABLE other (a INT); {}", churn("other")), "makes n2 lag"),
-            on(1, &insert(3)),
-            on(2, &insert(4)),
-            gives(2, count, "4; one after the other, they would leave 3"),
-        ]
     };
     let lines = match rule {
         Rule::Engine => vec![
@@ -192,16 +209,16 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
                 1,
                 "CREATE OR REPLACE TABLE demo (id INT PRIMARY KEY) ENGINE=MyISAM; INSERT INTO demo VALUES (1)",
             ),
-            gives(2, count, "0"),
+            gives(2, COUNT, "0"),
         ],
         Rule::Refused => vec![gives(1, "CREATE OR REPLACE SEQUENCE demo_ids", "error 1235")],
         Rule::NoPrimaryKey => vec![
             on(1, &format!("CREATE OR REPLACE TABLE demo (a INT); {}", churn("demo"))),
-            timed(2, count, "n2 needs seconds for that DELETE"),
+            timed(2, COUNT, "n2 needs seconds for that DELETE"),
         ],
         Rule::UniqueKeyOnly => vec![
             on(1, &format!("CREATE OR REPLACE TABLE demo (a INT NOT NULL UNIQUE); {}", churn("demo"))),
-            timed(2, count, "at once, unlike a table without a key"),
+            timed(2, COUNT, "at once, unlike a table without a key"),
         ],
         Rule::LostUpdate => vec![
             on(1, TWO_ROWS),
@@ -262,14 +279,14 @@ pub(super) fn show(rule: Rule) -> Vec<String> {
         ],
         Rule::BlockingDdl => vec![
             on(1, MANY_ROWS),
-            on(2, count),
+            on(2, COUNT),
             beside(1, "ALTER TABLE demo MODIFY n BIGINT"),
             timed(2, "DO SLEEP(0.2); INSERT INTO other VALUES ()", "waits for the ALTER"),
             wait(),
         ],
         Rule::LargeWriteSet => vec![
             on(1, MANY_ROWS),
-            on(2, count),
+            on(2, COUNT),
             on(1, "UPDATE demo SET n = 1"),
             timed(2, "INSERT INTO other VALUES ()", "waits until n2 has applied the UPDATE"),
         ],
