@@ -199,6 +199,11 @@ fn the_directory_of_c83cee4_makes_a_cluster_that_can_be_attached() {
     can_be_attached("c83cee4");
 }
 
+#[test]
+fn the_directory_of_cf5ece9_makes_a_cluster_that_can_be_attached() {
+    can_be_attached("cf5ece9");
+}
+
 fn can_be_attached(commit: &str) {
     let mut it = Machines::of_release(commit);
     it.found();

@@ -1,7 +1,7 @@
 //! Checks that everything which a release offered is still there.
 //!
 //! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
-//! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, and the items of its client library.
+//! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, the items of its client library, and its image's defaults.
 //! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
 //! docs/internals/releases.md says how the list of a release is written.
 
@@ -24,7 +24,7 @@ use stories::Story;
 type Surface = BTreeSet<String>;
 
 const LIMIT: Duration = Duration::from_secs(300);
-const RELEASES: [&str; 6] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4"];
+const RELEASES: [&str; 7] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4", "cf5ece9"];
 
 /// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
 const GONE: [&str; 4] = [
@@ -38,7 +38,7 @@ const GONE: [&str; 4] = [
 ];
 
 /// Beginnings of the lines that no story makes: those that need no cluster, and those of the nodes' ports.
-const WITHOUT_CLUSTER: [&str; 11] = [
+const WITHOUT_CLUSTER: [&str; 12] = [
     "command ",
     "variable ",
     "value ",
@@ -49,6 +49,7 @@ const WITHOUT_CLUSTER: [&str; 11] = [
     "grpc ",
     "library ",
     "console ",
+    "image ",
     "json plait-node config: ",
 ];
 const OF_PORTS: [&str; 3] = ["route ", "metric ", "sql "];
@@ -97,18 +98,39 @@ fn commands(words: &[&str], above: &Surface, surface: &mut Surface) {
             surface.insert(format!("command {command} {name}"));
         }
         let after = |start: &str, end: char| Some(line.split_once(start)?.1.split_once(end)?.0);
-        surface.extend(after("[env: ", '=').map(|name| format!("variable {name}")));
         let possible = after("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
         let values = possible
             .chain(after("- ", ':').into_iter().chain(aliases(line)).filter(|_| line.starts_with("- ")));
         surface.extend(values.map(|value| format!("value {} {value}", words[0])));
     }
+    surface.extend(variables(&help));
     for name in listed(&help).flat_map(|(name, line)| aliases(line).chain([name])) {
         surface.insert(format!("command {command} {name}"));
         if !["help", "chaos"].contains(&name) {
             commands(&[words, &[name]].concat(), &options, surface);
         }
     }
+}
+
+/// The lines for the environment variables that a text names.
+fn variables(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    words.filter(|word| word.starts_with("PLAIT_")).map(|name| format!("variable {name}"))
+}
+
+/// Adds what a Compose file relies on: the image's user, directories and ports, and the defaults of its command.
+fn image(source: &Path, surface: &mut Surface) {
+    let read = |path: &str| std::fs::read_to_string(source.join(path)).expect("it is in the tree");
+
+    for (instruction, values) in read("Containerfile").lines().filter_map(|line| line.split_once(' ')) {
+        if ["USER", "WORKDIR", "VOLUME", "EXPOSE", "CMD"].contains(&instruction) {
+            surface.extend(values.split(' ').map(|value| format!("image {instruction} {value}")));
+        }
+    }
+
+    let command = read("client/programs/container-start");
+    let defaults = command.split("${").skip(1).filter_map(|rest| rest.split_once('}'));
+    surface.extend(defaults.map(|(default, _)| format!("image default {default}")));
 }
 
 fn fields(document: &Value, path: &str, surface: &mut Surface) {
@@ -329,7 +351,9 @@ fn all_commands() -> Surface {
 fn commands_settings_and_types_are_kept() {
     let mut surface = all_commands();
     names(&mut surface);
-    declared(&release_to_record().unwrap_or_else(root), &mut surface);
+    let source = release_to_record().unwrap_or_else(root);
+    declared(&source, &mut surface);
+    image(&source, &mut surface);
     check("names", &WITHOUT_CLUSTER, &surface);
 }
 

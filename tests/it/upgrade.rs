@@ -23,6 +23,7 @@ const WITH_BACKUPS: Release = Release { commit: "5a30c59", format: 8 };
 const WITH_PLAYGROUND: Release = Release { commit: "33cc512", format: 9 };
 const WITH_SWEEP: Release = Release { commit: "9c9d5b9", format: 9 };
 const WITH_GRADES: Release = Release { commit: "c83cee4", format: 9 };
+const AS_A_SERVICE: Release = Release { commit: "cf5ece9", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -148,6 +149,12 @@ fn the_clusters_of_c83cee4_open_whole() {
     opens_whole(WITH_GRADES);
 }
 
+/// Their logs have transactions that held one row's lock on two nodes at once, and both committed. A replay must keep both.
+#[test]
+fn the_clusters_of_cf5ece9_open_whole() {
+    opens_whole(AS_A_SERVICE);
+}
+
 #[test]
 fn the_backup_of_33cc512_is_restored_whole() {
     backup_is_restored_whole(WITH_PLAYGROUND);
@@ -161,6 +168,11 @@ fn the_backup_of_9c9d5b9_is_restored_whole() {
 #[test]
 fn the_backup_of_c83cee4_is_restored_whole() {
     backup_is_restored_whole(WITH_GRADES);
+}
+
+#[test]
+fn the_backup_of_cf5ece9_is_restored_whole() {
+    backup_is_restored_whole(AS_A_SERVICE);
 }
 
 fn backup_is_restored_whole(release: Release) {
@@ -193,6 +205,11 @@ fn the_real_services_of_9c9d5b9_open_whole() {
 #[test]
 fn the_real_services_of_c83cee4_open_whole() {
     real_services_open_whole(WITH_GRADES);
+}
+
+#[test]
+fn the_real_services_of_cf5ece9_open_whole() {
+    real_services_open_whole(AS_A_SERVICE);
 }
 
 fn real_services_open_whole(release: Release) {

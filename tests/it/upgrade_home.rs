@@ -74,6 +74,12 @@ fn the_site_backup_project_and_labs_of_c83cee4_open_whole() {
     assert!(results.contains("not passed: ") && results.contains("stored twice"), "{results}");
 }
 
+#[test]
+fn the_site_backup_project_and_labs_of_cf5ece9_open_whole() {
+    let Some(results) = opens_whole("cf5ece9") else { return };
+    assert!(results.contains("not passed: ") && results.contains("stored twice"), "{results}");
+}
+
 /// Returns the exported results of the labs, or `None` if the test is skipped.
 fn opens_whole(commit: &str) -> Option<String> {
     if !(need::site() && need::on_path("restic")) {

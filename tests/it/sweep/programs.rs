@@ -170,11 +170,21 @@ fn transfers_and_migrations_are_judged_by_their_effect() {
     );
 }
 
-/// Each program has another form of line in the file, which users keep in Git.
 #[test]
 fn accepted_effects_are_kept() {
+    effects_stay_accepted("c83cee4");
+}
+
+#[test]
+#[ignore = "nightly"]
+fn the_effects_of_cf5ece9_stay_accepted() {
+    effects_stay_accepted("cf5ece9");
+}
+
+/// Each program has another form of line in the file, which users keep in Git.
+fn effects_stay_accepted(commit: &str) {
     let Some(cluster) = start("sweep-released") else { return };
-    let released = root().join("tests/fixtures/releases/c83cee4.accepted");
+    let released = root().join(format!("tests/fixtures/releases/{commit}.accepted"));
     let recorded = release_to_record().map(|release| release.join("accepted"));
 
     let mut options = vec!["--accepted", recorded.as_ref().unwrap_or(&released).to_str().unwrap()];
@@ -184,7 +194,8 @@ fn accepted_effects_are_kept() {
 
     for name in ["half-transfer", "random-amount", "mail-in-any-case", "message", "compensation"] {
         // Release 0.3 did not report the first half of a failed order, so the file has no line for that.
-        let is_half_done = ["mail-in-any-case", "message"].contains(&name) && recorded.is_none();
+        let lacks_halves = commit == "c83cee4" && recorded.is_none();
+        let is_half_done = lacks_halves && ["mail-in-any-case", "message"].contains(&name);
         let is_new = |it: &&Value| is_half_done && it["effect"] == "the command fails, and leaves orders +1";
 
         let swept = verdict(&sweep(&cluster, name, &options), if is_half_done { 3 } else { 0 });
