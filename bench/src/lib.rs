@@ -59,7 +59,7 @@ pub fn main() -> ExitCode {
     };
     let say = cli.global.say();
     let run = |ctx: Ctx| cli::block_on(async move { run(&ctx, &cli.verb).await });
-    cli::finish(say, cli.global.ctx().and_then(run))
+    plait_client::say::exit_code(cli::finish(say, cli.global.ctx().and_then(run)))
 }
 
 async fn run(ctx: &Ctx, verb: &Verb) -> Res<ExitCode> {

@@ -18,7 +18,7 @@ fn file(name: &str, text: &str) -> PathBuf {
     path
 }
 
-const SKEW: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["r","x",null],["append","y",1]]}
+pub(crate) const SKEW: &str = r#"{"type":"invoke","process":0,"f":"txn","value":[["r","x",null],["append","y",1]]}
 {"type":"invoke","process":1,"f":"txn","value":[["r","y",null],["append","x",1]]}
 {"type":"ok","process":0,"f":"txn","value":[["r","x",[]],["append","y",1]]}
 {"type":"ok","process":1,"f":"txn","value":[["r","y",[]],["append","x",1]]}

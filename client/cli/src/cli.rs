@@ -479,7 +479,7 @@ fn exit_on_panic() {
     // A panic is a defect of Plait. Without this hook, a panic in a task would end only that task.
     std::panic::set_hook(Box::new(|panic| {
         let trace = std::backtrace::Backtrace::capture();
-        eprintln!("{}\n{trace}", Fail::bug("plait has met a defect of its own", panic));
+        crate::say::tell(format_args!("{}\n{trace}", Fail::bug("plait has met a defect of its own", panic)));
         std::process::exit(Code::Bug as i32);
     }));
 }
@@ -545,7 +545,7 @@ fn complete<T>(verb: impl Future<Output = Res<T>>) -> Res<T> {
 /// Runs `plait`. The exit codes are listed in its help.
 pub fn main() -> ExitCode {
     exit_on_panic();
-    lines::main().unwrap_or_else(|code| code)
+    crate::say::exit_code(lines::main().unwrap_or_else(|code| code))
 }
 
 fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCode> {

@@ -4,6 +4,7 @@
 //! that a log stays readable. Every state has a word and a symbol, never only a colour.
 
 mod line;
+mod stdout;
 
 use clap::ValueEnum;
 use line::Shows;
@@ -13,6 +14,7 @@ use std::time::Instant;
 
 pub use plait_control::context::Step;
 pub use plait_control::text::{bytes, count, lasting, span};
+pub use stdout::{exit_code, is_output_open, print_line};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum Progress {
@@ -190,16 +192,9 @@ impl Say {
     }
 }
 
-/// Prints a line. If the reader has closed the pipe (`plait … | head`), the program ends without an error.
-pub fn print_line(text: &str) {
-    if line::print(Shows::Nothing, || writeln!(std::io::stdout(), "{text}")).is_err() {
-        std::process::exit(0);
-    }
-}
-
 /// Prints a line to standard error. The program continues even if the pipe is closed
 /// (`plait up 2>&1 | head -1`).
-fn tell(text: impl std::fmt::Display) {
+pub fn tell(text: impl std::fmt::Display) {
     let _ = line::print(Shows::Nothing, || writeln!(std::io::stderr(), "{text}"));
 }
 

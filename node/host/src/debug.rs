@@ -21,7 +21,9 @@ pub fn run(what: &What) -> Exit {
         What::Log { path } => log(path, &mut out),
         What::Checkpoint { path } => checkpoint(path, &mut out),
     };
-    match told.and_then(|exit| out.flush().map(|()| exit)) {
+    let flushed = out.flush();
+    // A damaged file matters more than lost output.
+    match told.and_then(|exit| if matches!(exit, Exit::Done) { flushed.map(|()| exit) } else { Ok(exit) }) {
         Ok(exit) => exit,
         Err(error) if error.kind() == std::io::ErrorKind::BrokenPipe => Exit::Done,
         Err(error) => Exit::Environment(format!("standard output: {error}")),

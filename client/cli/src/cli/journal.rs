@@ -36,6 +36,6 @@ pub(super) fn note(place: &Place, line: &[OsString], began_us: u64, outcome: &Re
         Err(fail) => (fail.code as u8, fail.json()),
     };
     if let Err(error) = plait_labs::journal::add(place, words(line), began_us, exit, result) {
-        eprintln!("this command is missing in the lab's journal: {error}");
+        crate::say::tell(format_args!("this command is missing in the lab's journal: {error}"));
     }
 }

@@ -16,7 +16,7 @@ fn tool(name: &str) -> Res<PathBuf> {
     if let Some(checkout) = Checkout::of_this_program()
         && let Some(why) = checkout.lacks(name)
     {
-        eprintln!("{name} {why}, so cargo builds it now. That may take a few minutes.");
+        crate::say::tell(format_args!("{name} {why}, so cargo builds it now. That may take a few minutes."));
         checkout.build(name)?;
     }
     cluster::sibling(name)

@@ -61,7 +61,7 @@ pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
     if !wanted.follow {
         return Ok(());
     }
-    loop {
+    while say::is_output_open() {
         let mut new: Vec<Event> = files
             .iter_mut()
             .flat_map(|(path, at)| logs::grown(path, at))
@@ -73,4 +73,5 @@ pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
+    Ok(())
 }

@@ -60,7 +60,7 @@ pub(crate) async fn show(ctx: &Ctx, chosen: &[&str], lines: usize, follow: bool)
     }
     let mut at: Vec<u64> =
         paths.iter().map(|(_, path)| std::fs::metadata(path).map_or(0, |meta| meta.len())).collect();
-    loop {
+    while say::is_output_open() {
         for ((who, path), at) in paths.iter().zip(&mut at) {
             for line in grown(path, at) {
                 say::print_line(&if paths.len() > 1 { format!("{who}  {line}") } else { line });
@@ -68,4 +68,5 @@ pub(crate) async fn show(ctx: &Ctx, chosen: &[&str], lines: usize, follow: bool)
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
+    Ok(())
 }

@@ -60,7 +60,9 @@ pub async fn run(ctx: &Ctx, node: Option<Slot>, since: u64, follow: bool) -> Res
     }
     silent.iter().for_each(|why| ctx.say.note(&format!("no events from {why}")));
     if follow {
-        while let Some((_, line)) = streams.next().await {
+        while say::is_output_open()
+            && let Some((_, line)) = streams.next().await
+        {
             say::print_line(&if ctx.say.json { line.json } else { words(&line) });
         }
         return Ok(());

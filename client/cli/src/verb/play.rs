@@ -65,7 +65,7 @@ pub fn serve<H: Host>(args: &Args, json: bool) -> ExitCode {
     if json {
         print_line(&fail.json().to_string())
     } else {
-        eprintln!("{fail}")
+        crate::say::tell(&fail)
     }
     ExitCode::from(fail.code as u8)
 }

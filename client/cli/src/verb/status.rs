@@ -28,7 +28,7 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
     let mut interrupt = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt())
         .map_err(|e| plait_control::fail::Fail::unfit("can't listen for signals", e.to_string()))?;
     let terminal = std::io::IsTerminal::is_terminal(&std::io::stdout()) && !ctx.say.json;
-    loop {
+    while crate::say::is_output_open() {
         if terminal {
             // Moves the cursor to the top left corner and clears the screen.
             print!("\x1b[H\x1b[2J");
@@ -41,6 +41,7 @@ pub async fn run(ctx: &Ctx, watch: bool, every: Duration) -> Res<()> {
             () = tokio::time::sleep(every) => {}
         }
     }
+    Ok(())
 }
 
 async fn once(ctx: &Ctx) -> Res<()> {

@@ -1,13 +1,18 @@
 //! The program `plait-chaos`: simulated clusters, the judge of histories, and faults on real clusters.
 
-/// Prints a line. If the reader has closed the pipe (`plait chaos hunt … | head`), the program ends without an error.
+/// Prints a line. Unlike the standard macro, it lets the program reach its verdict if the write fails.
 macro_rules! println {
     ($($text:tt)*) => {{
         $crate::progress::erase();
-        if std::io::Write::write_fmt(&mut std::io::stdout(), format_args!("{}\n", format_args!($($text)*))).is_err() {
-            std::process::exit(0);
-        }
+        plait_cli::say::print_line(&format!($($text)*));
     }};
+}
+
+/// The same for standard error.
+macro_rules! eprintln {
+    ($($text:tt)*) => {
+        plait_cli::say::tell(format_args!($($text)*))
+    };
 }
 
 mod bank;
@@ -26,5 +31,5 @@ mod zoo_table;
 
 /// Runs the program, and returns its exit code.
 pub fn main() -> std::process::ExitCode {
-    cli::main()
+    plait_cli::say::exit_code(cli::main())
 }

@@ -136,7 +136,7 @@ pub fn shrink(plan: &Plan, budget: Budget) -> Result<Result<Shrunk, Report>, Our
     }
     let took = shrinker.begun.elapsed();
     if shrinker.tells {
-        eprintln!();
+        eprintln!("");
     }
     let small = Plan { commit: crate::replay::commit(), ..shrinker.plan };
     let first = run(&small, true, None)?;
