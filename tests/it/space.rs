@@ -215,6 +215,31 @@ fn rows_fill_the_disk_and_are_deleted() {
 }
 
 #[test]
+fn a_share_below_the_reserve_gets_no_advice_to_delete() {
+    let disk = small("space-advice");
+    if !need::met("mount", disk.tmpfs.is_some(), "of a tmpfs is not allowed to this user") {
+        return;
+    }
+    disk.start_with_table();
+    Raw::open(&disk.cluster, 1).ok("INSERT INTO t (body) VALUES (REPEAT('x', 600000))");
+
+    // Each share is 11 MiB now, and the reserve 12 MiB.
+    let foreign_bytes = (disk.mebibytes as usize - 33) << 20;
+    let mut foreign = fs::File::create(disk.cluster.home.join("foreign")).unwrap();
+    foreign.write_all(&vec![1; foreign_bytes]).unwrap();
+    let advised: f64 = wait::until("status advises only to make room", LIMIT, || {
+        let finding = disk_finding(&disk.cluster).unwrap_or_default();
+        let next = finding["next"].as_str().filter(|next| next.starts_with("make room"));
+        let amount =
+            next.and_then(|next| next.split_once(": free ")?.1.strip_suffix(" MiB or more")?.parse().ok());
+        amount.ok_or_else(|| finding.to_string())
+    });
+
+    foreign.set_len(foreign_bytes as u64 - ((advised as u64) << 20)).unwrap();
+    disk.assert_grows_again();
+}
+
+#[test]
 fn keys_fill_the_disk_and_are_deleted() {
     let disk = small("space-keys");
     disk.start_with_table();

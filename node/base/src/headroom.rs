@@ -73,8 +73,8 @@ impl Headroom {
 }
 
 /// The text of a refusal by [`Headroom::admits`].
-pub const DISK_FULL: &str = "The disk is full: the rest of its space is reserved for the log. Delete rows, keys or files, or \
-    make room on the disk; plait status says what takes the space";
+pub const DISK_FULL: &str = "The disk is full: the rest of its space is reserved for the log. Run plait status: it says \
+    what takes the space, and how to make room";
 
 /// The text of a refusal for the size of a change. `remedy` says how to need less.
 pub fn too_large(bytes: u64, bytes_max: u64, remedy: &str) -> String {

@@ -11,6 +11,10 @@ use plait_proto::status::Disk;
 const WARNING_PARTS: u64 = 5;
 /// Smaller amounts are not worth naming.
 const NAMED_BYTES_MIN: u64 = 1 << 20;
+/// A node's reserve grows by one such part of the space for [`ROWS`] and [`CACHE`].
+const RESERVED_PARTS: u64 = 8;
+const ROWS: &str = "rows";
+const CACHE: &str = "cache";
 
 /// The node with the least space left, and its disk. Of several full ones, it is that with the smallest share.
 fn fullest(accounts: &[Account]) -> Option<(Slot, Disk)> {
@@ -22,8 +26,8 @@ fn fullest(accounts: &[Account]) -> Option<(Slot, Disk)> {
 fn uses(ctx: &Context, slot: Slot, disk: Disk) -> Vec<(u64, &'static str, String)> {
     let aside = format!("remove the old events and `aside` folders in {}", ctx.place.node(slot).display());
     let mut uses = vec![
-        (disk.rows, "rows", "delete rows or tables".to_owned()),
-        (disk.cache, "cache", "delete keys".to_owned()),
+        (disk.rows, ROWS, "delete rows or tables".to_owned()),
+        (disk.cache, CACHE, "delete keys".to_owned()),
         (disk.files, "files", "remove shared files".to_owned()),
         (disk.removed, "removed files", "remove more of the shared files".to_owned()),
         (disk.other, "other files", aside),
@@ -53,7 +57,7 @@ pub(super) fn parts(ctx: &Context, accounts: &[Account]) -> Option<String> {
 /// The finding of a disk that is full or nearly full.
 pub(crate) fn finding(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     let (slot, disk) = fullest(accounts)?;
-    if disk.available >= disk.reserve.max(disk.share / WARNING_PARTS) {
+    if disk.available >= warning_bytes(disk) {
         return None;
     }
 
@@ -65,21 +69,58 @@ pub(crate) fn finding(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     };
     let found = format!("The disk of {slot} {state}. {}.", describe(ctx, slot, disk));
 
-    let dir = ctx.place.node(slot);
-    let room = match disk.is_capped {
-        true => format!("raise the limit: {}", raise(ctx, disk)),
-        false if ctx.place.is_attached() => format!("make room on the disk of the machine of {slot}"),
-        false => format!("make room on the disk of {}", dir.display()),
-    };
-    let largest = uses(ctx, slot, disk).into_iter().next().filter(|(size, ..)| *size >= NAMED_BYTES_MIN);
-    let next = match largest {
-        _ if disk.is_freeing && disk.removed >= disk.reserve / WARNING_PARTS => {
-            "wait a minute, until the contents of removed files are freed".to_owned()
+    Some(Finding { about: "disk", serious: is_full, found, next: Some(advice(ctx, slot, disk)) })
+}
+
+/// With less than this available, a disk is nearly full.
+fn warning_bytes(disk: Disk) -> u64 {
+    disk.reserve.max(disk.share / WARNING_PARTS)
+}
+
+/// The bytes by which the share is too small for its parts and the reserve.
+fn shortfall(disk: Disk) -> u64 {
+    (disk.rows + disk.cache + disk.files + disk.removed + disk.other + disk.reserve)
+        .saturating_sub(disk.share)
+}
+
+/// The steps for the largest parts that together leave room for new data. Empty if not even all of them would.
+fn removals(disk: Disk, uses: Vec<(u64, &'static str, String)>) -> Vec<String> {
+    let mut steps = Vec::new();
+    let mut freed = 0;
+    for (size, name, step) in uses.into_iter().filter(|(size, ..)| *size >= NAMED_BYTES_MIN) {
+        steps.push(step);
+        freed += size;
+        if matches!(name, ROWS | CACHE) {
+            freed += size / RESERVED_PARTS;
         }
-        Some((_, _, step)) => format!("{step} that you no longer need, or {room}"),
-        None => room,
+        if freed > shortfall(disk) {
+            return steps;
+        }
+    }
+    Vec::new()
+}
+
+fn advice(ctx: &Context, slot: Slot, disk: Disk) -> String {
+    if disk.is_freeing && disk.removed >= shortfall(disk).max(disk.reserve / WARNING_PARTS) {
+        return "wait a minute, until the contents of removed files are freed".to_owned();
+    }
+
+    // So much more ends the warning, whose threshold grows with the share.
+    let missing = shortfall(disk) + warning_bytes(disk) - disk.available;
+    let wanted = missing + missing / (WARNING_PARTS - 1);
+    let room = if disk.is_capped {
+        format!("raise the limit: {}", raise(ctx, disk.share + wanted.max(disk.share)))
+    } else if ctx.place.is_attached() {
+        format!("make room on the disk of the machine of {slot}: free {} or more", bytes(wanted))
+    } else {
+        let for_all_nodes = bytes(wanted * crate::cluster::slots(&ctx.place).len() as u64);
+        format!("make room on the disk of {}: free {for_all_nodes} or more", ctx.place.node(slot).display())
     };
-    Some(Finding { about: "disk", serious: is_full, found, next: Some(next) })
+
+    match &removals(disk, uses(ctx, slot, disk))[..] {
+        [] => room,
+        steps => format!("{} that you no longer need, or {room}", steps.join(" and ")),
+    }
 }
 
 /// The same, only if the disk is full.
@@ -87,8 +128,25 @@ pub(crate) fn full(ctx: &Context, accounts: &[Account]) -> Option<Finding> {
     finding(ctx, accounts).filter(|finding| finding.serious)
 }
 
-/// The command that doubles `host.disk_bytes_max`.
-fn raise(ctx: &Context, disk: Disk) -> String {
+/// The command that sets `host.disk_bytes_max`.
+fn raise(ctx: &Context, share: u64) -> String {
     let restart = if crate::cluster::slots(&ctx.place).len() == 1 { "up" } else { "rotate" };
-    ctx.command(&format!("{restart} --set host.disk_bytes_max={}MiB", (2 * disk.share).div_ceil(1 << 20)))
+    ctx.command(&format!("{restart} --set host.disk_bytes_max={}MiB", share.div_ceil(1 << 20)))
+}
+
+#[test]
+fn a_removal_is_advised_only_if_it_can_make_room() {
+    const MIB: u64 = 1 << 20;
+    for name in [ROWS, CACHE] {
+        for (share, advised) in
+            [(0, ""), (42, ""), (48, ""), (49, "data files"), (68, "data files"), (69, "data"), (160, "data")]
+        {
+            // Without data, the reserve is 48 MiB.
+            let base = Disk { share: share * MIB, reserve: 58 * MIB, files: 20 * MIB, ..Disk::default() };
+            let disk =
+                if name == ROWS { Disk { rows: 80 * MIB, ..base } } else { Disk { cache: 80 * MIB, ..base } };
+            let uses = vec![(80 * MIB, name, "data".to_owned()), (disk.files, "files", "files".to_owned())];
+            assert_eq!(removals(disk, uses).join(" "), advised, "{name} in {share} MiB");
+        }
+    }
 }

@@ -43,7 +43,7 @@ pub(super) async fn probe(attempt: &Attempt<'_>, port: u16, used_bytes: u64) -> 
         Probe::Refused(Finding { about: "cache", serious: true, found, next: Some(next) })
     };
     match refusal.split(' ').next().unwrap_or_default() {
-        "OOM" if refusal.contains(plait_base::headroom::DISK_FULL) => {
+        "OOM" if refusal.contains("The disk is full") => {
             space::full(attempt.ctx, &attempt.states.accounts).map_or(Probe::Failed(refusal), Probe::Barred)
         }
         "OOM" if refusal.contains("host.memory_bytes_max") => {
