@@ -7,6 +7,9 @@ use std::process::Command;
 use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(60);
+const COM_REFRESH: u8 = 7;
+const COM_PROCESS_INFO: u8 = 10;
+const COM_PROCESS_KILL: u8 = 12;
 const COM_RESET_CONNECTION: u8 = 31;
 
 fn client(cluster: &Cluster, node: u8, user: &str, password: &str) -> Command {
@@ -126,6 +129,29 @@ fn a_client_can_use_tls(cluster: &Cluster) {
     assert_eq!(large.ok().out.len(), 3_000_001);
 }
 
+fn old_commands_act_as_their_statements(cluster: &Cluster) {
+    let mut owner = Raw::open(cluster, 1);
+    owner.ok("CREATE USER guest IDENTIFIED BY 'plait'");
+    owner.ok("GRANT SELECT ON shop.* TO guest");
+    let mut guest = Raw::try_open_as("guest", cluster.sql_port(1)).expect("the account exists");
+    let id = |client: &mut Raw| cell(client, "SELECT CONNECTION_ID()").parse::<u32>().unwrap().to_le_bytes();
+
+    assert!(matches!(owner.command(COM_PROCESS_INFO, &[]), Told::Rows(rows) if rows.len() >= 2));
+    assert_eq!(owner.command(COM_REFRESH, &[4]), Told::Ok);
+    assert_eq!(owner.command(COM_PROCESS_KILL, &[0xff; 4]).error(), Some(1094));
+    assert_eq!(guest.command(COM_PROCESS_KILL, &id(&mut owner)).error(), Some(1095));
+    assert_eq!(owner.command(COM_PROCESS_KILL, &id(&mut guest)), Told::Ok);
+    assert_eq!(guest.told(), Told::Gone);
+}
+
+/// `plait sql` and the init files get their errors over gRPC.
+fn an_error_names_the_database_of_its_table(cluster: &Cluster) {
+    Raw::open(cluster, 1)
+        .ok("CREATE TABLE blog.notes (post INT, FOREIGN KEY (post) REFERENCES blog.posts (id))");
+    let ran = cluster.plait(&["sql", "INSERT INTO blog.notes VALUES (77)"]);
+    assert!(ran.err.contains("(`blog`.`notes`, "), "{ran}");
+}
+
 /// Installers count on the first id of a table.
 fn the_front_door_leads_to_n1_first(cluster: &Cluster) {
     let text = "CREATE TABLE first (id SERIAL); INSERT INTO first VALUES (); SELECT id FROM first";
@@ -149,6 +175,8 @@ fn a_login_has_its_user_database_and_character_set() {
     the_front_door_leads_to_n1_first(&cluster);
     a_user_is_known_on_every_node(&cluster);
     a_client_can_use_tls(&cluster);
+    old_commands_act_as_their_statements(&cluster);
+    an_error_names_the_database_of_its_table(&cluster);
     a_client_writes_and_reads_latin1(&cluster);
     a_client_loads_its_file(&cluster);
     assert_eq!(second_spelling(&cluster, "caseless"), Some(1062));

@@ -43,6 +43,7 @@ pub mod auth;
 mod error;
 pub mod flag;
 pub mod follow;
+mod legacy;
 pub mod literal;
 mod login;
 mod packet;
@@ -522,10 +523,13 @@ impl Connection {
                 self.err(1421, "HY000", &message, out);
                 return Ok(None);
             }
-            Some(_) | None => {
-                self.err(1047, "08S01", "Unknown command", out);
-                return Ok(None);
-            }
+            other => match other.and_then(|command| legacy::statement(command, &body)) {
+                Some(text) => Command::Query(text),
+                None => {
+                    self.err(1047, "08S01", "Unknown command", out);
+                    return Ok(None);
+                }
+            },
         };
         Ok(Some(Event::Command(command)))
     }
