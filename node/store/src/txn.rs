@@ -125,8 +125,8 @@ pub struct Txn {
 /// it had deleted the row, and otherwise the row.
 type Before = Option<Option<Vec<u8>>>;
 
-/// A secondary index or `None` for the primary one, and the encoded values that a write did not find there.
-type Missed = (Option<usize>, Vec<u8>);
+/// A secondary index or `None` for the primary one, and a range in which a search must not have missed a row.
+type Missed = (Option<usize>, Vec<u8>, Option<Vec<u8>>);
 
 /// A read that was marked for certification.
 #[derive(Debug)]

@@ -63,7 +63,7 @@ impl Txn {
                 }
             }
             let missed = part.missed.iter();
-            set.ranges.extend(missed.map(|((index, values), at)| missed_range(table, *index, values, *at)));
+            set.ranges.extend(missed.map(|(keys, at)| missed_range(table, keys.clone(), *at)));
             // Under Galera's rules, a range is certified only if it was read for a foreign key check.
             for range in part.ranges.iter().filter(|range| range.foreign || !self.galera) {
                 set.ranges.push(ReadRange {

@@ -9,7 +9,7 @@ use crate::store::Store;
 use crate::stored::Version;
 use crate::table::{TableId, TableInfo};
 use crate::txn::Txn;
-use crate::txn::locking::missed_range;
+use crate::txn::locking::{missed_range, with_values};
 use crate::zoo::Bug;
 use crate::{index, key, names, zoo};
 use plait_base::{Bytes, Seqno, Slot};
@@ -204,7 +204,8 @@ impl Txn {
                 read_at: range.read_at,
             }));
             set.ranges.extend(
-                part.unique_values().map(|(index, value)| missed_range(table, Some(index), value, at)),
+                part.unique_values()
+                    .map(|(index, value)| missed_range(table, with_values(Some(index), value), at)),
             );
         }
         for (id, key) in &self.unlocked.keys {

@@ -9,6 +9,7 @@
 //! | with a locking clause, at `SERIALIZABLE`, or for a foreign key | its rows and its whole range |
 //! | with a locking clause at `READ COMMITTED` | the rows that match |
 //! | the search of a write | the values of a key that it looked for and did not find |
+//! | at `READ COMMITTED`, if it meets a new entry of its own transaction | its range, against the rows of other nodes |
 //!
 //! The locks are certified too, except for those of a foreign key, those beyond the searched range, and those that an UPDATE or
 //! DELETE without a key takes on the rest of its table.
@@ -20,7 +21,7 @@ use crate::stored::{Entry, Version};
 use crate::table::{Table, TableInfo};
 use crate::txn::locks::{KeyRange, LockMode, LockPurpose, Locking, Wanted, is_unique_value, lock_key};
 use crate::txn::scan::{Ahead, earlier};
-use crate::txn::{Isolation, Noted, Part, Scan, Txn, Visitor, Walk};
+use crate::txn::{Isolation, Missed, Noted, Part, Scan, Txn, Visitor, Walk};
 use crate::zoo::{self, Bug};
 use crate::{index, key};
 use plait_base::{Bytes, Seqno, Slot};
@@ -62,6 +63,7 @@ struct Trail {
     lost: Option<(Vec<u8>, Seqno)>,
     /// The seqno and the key of the newest row that is too new, but does not match.
     passed: Option<(Seqno, Vec<u8>)>,
+    has_own_entry: bool,
     ended: Walk,
 }
 
@@ -168,7 +170,7 @@ impl Txn {
         if row.is_none() {
             self.lock_absent(store, info, key, mode);
             if !certified && !locking.is_clause() {
-                self.note_missed(info, None, key);
+                self.note_missed(info, with_values(None, key));
             }
         }
         Ok(row)
@@ -287,9 +289,13 @@ impl Txn {
         scan.has_found |= !trail.rows.is_empty();
         scan.last = trail.last.or(scan.last.take());
         self.walked(scan, trail.ended, rules.certified);
-        let missed = trail.ended == Walk::End && !scan.has_found && scan.is_equality();
-        if missed && !rules.certified && !locking.is_clause() {
-            self.note_missed(&scan.info, scan.index, &scan.from);
+
+        scan.has_own_entry |= trail.has_own_entry;
+        let has_missed = !scan.has_found && scan.is_equality() && !locking.is_clause();
+        // On one node, a rival that inserts and searches likewise would wait for that entry.
+        let seeks_rivals = scan.has_own_entry && purpose.is_some();
+        if trail.ended == Walk::End && !rules.certified && (has_missed || seeks_rivals) {
+            self.note_missed(&scan.info, (scan.index, scan.from.clone(), scan.to.clone()));
         }
         Ok(trail.ended)
     }
@@ -315,6 +321,7 @@ impl Txn {
             newest,
             lost: None,
             passed: None,
+            has_own_entry: false,
             ended: Walk::End,
         };
         let ([mut theirs, mut own], mut last) = (entries(table, part, scan), None);
@@ -340,6 +347,11 @@ impl Txn {
             let (mut is_row, mut row) = (false, None);
             if let Some(write) = write {
                 row = write.now.as_deref().filter(|_| order.is_ge()).map(Cow::Borrowed);
+                let was_here = |base: &Vec<u8>| {
+                    def.is_none_or(|def| def.fulltext || index::place_of(info, def, base).0 == place)
+                };
+                trail.has_own_entry |=
+                    !rules.gaps && row.is_some() && !write.base.as_ref().is_some_and(was_here);
                 // A row that the transaction has deleted still ends a gap.
                 is_row = row.is_some() || write.base.is_some() && def.is_none();
             } else if let Some(versions) = stored.or_else(|| table.rows.get(key)) {
@@ -489,12 +501,12 @@ impl Txn {
         }
     }
 
-    /// Notes that a write has found no row whose key begins with `values`.
-    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, index: Option<usize>, values: &[u8]) {
+    /// Makes certification check that no row has entered a range.
+    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, missed: Missed) {
         if self.galera || !self.lists_locks || zoo::on(Bug::MissedKeyNotCertified) {
             return;
         }
-        let (at, missed) = (self.seen_by_writes(), (index, values.to_vec()));
+        let at = self.seen_by_writes();
         let part = self.part(info);
         if part.missed.len() < MISSED_MAX && !part.missed.contains_key(&missed) {
             part.missed.insert(missed.clone(), at);
@@ -513,11 +525,11 @@ impl Txn {
             let Some(table) = store.tables.get(id).filter(|it| it.info().schema_version == version) else {
                 continue;
             };
-            part.missed.retain(|(index, values), read_at| {
+            part.missed.retain(|missed, read_at| {
                 if table.changed <= *read_at {
                     return true;
                 }
-                let ranges = vec![missed_range(0, *index, values, *read_at)];
+                let ranges = vec![missed_range(0, missed.clone(), *read_at)];
                 let set = WriteSet { tables: vec![(*id, version)], ranges, ..WriteSet::default() };
                 let verdict =
                     store.certify_range(&set, &set.ranges[0], &mut None, Slot::ALL[0], &mut { u32::MAX });
@@ -528,14 +540,13 @@ impl Txn {
 }
 
 /// The range in which certification looks for a row that a write did not find.
-pub(super) fn missed_range(table: usize, index: Option<usize>, values: &[u8], read_at: Seqno) -> ReadRange {
-    ReadRange {
-        table,
-        index,
-        from: Bytes::copy_from_slice(values),
-        to: Some(key::past(values).into()),
-        read_at,
-    }
+pub(super) fn missed_range(table: usize, (index, from, to): Missed, read_at: Seqno) -> ReadRange {
+    ReadRange { table, index, from: from.into(), to: to.map(Bytes::from), read_at }
+}
+
+/// The keys of an index that begin with these encoded values.
+pub(super) fn with_values(index: Option<usize>, values: &[u8]) -> Missed {
+    (index, values.to_vec(), Some(key::past(values)))
 }
 
 impl Trail {

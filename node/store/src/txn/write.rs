@@ -5,6 +5,7 @@ use crate::apply::{PRIMARY, duplicate};
 use crate::error::Error;
 use crate::store::Store;
 use crate::table::TableInfo;
+use crate::txn::locking::with_values;
 use crate::txn::locks::LockMode;
 use crate::txn::{Found, Isolation, Txn, Write, entry};
 use crate::value::Value;
@@ -25,7 +26,7 @@ impl Txn {
         let found = self.occupant(store, info, key, LockMode::Exclusive)?;
         if found.row.is_none() && !found.own {
             self.lock_absent(store, info, key, LockMode::Exclusive);
-            self.note_missed(info, None, key);
+            self.note_missed(info, with_values(None, key));
         }
         Ok(found)
     }
