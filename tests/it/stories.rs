@@ -76,7 +76,23 @@ fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
     let dir = std::env::temp_dir().join(format!("plait-blame-{}", std::process::id()));
     std::fs::create_dir_all(&dir).expect("a temporary directory");
     let seed = ["--seed", "27", "--bug", "ClockReadBefore"];
-    let large = report(&dir, &seed);
+    let mut plan =
+        run(Command::new(binary("plait-chaos")).args(["run", "--print-plan"]).args(seed), LIMIT).json();
+
+    // With these clients, the first request that the paused node takes is a read of a counter.
+    for (field, value) in [
+        ("clients", 4),
+        ("keys", 1),
+        ("pause_us", 900_000),
+        ("read_per_mille", 500),
+        ("roam_per_mille", 1000),
+    ] {
+        plan["loads"][0][field] = value.into();
+    }
+    let file = dir.join("plan.json");
+    std::fs::write(&file, plan.to_string()).expect("a temporary file");
+
+    let large = report(&dir, &[file.to_str().expect("a path in UTF-8")]);
     assert!(!large["title"].to_string().contains("because"), "{}", large["title"]);
     assert_eq!(
         large["violations"].as_array().expect("a list").iter().filter(|v| v["invariant"] == "lease").count(),

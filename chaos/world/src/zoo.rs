@@ -229,13 +229,11 @@ impl Bug {
             | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
             Bug::Store(
-                store::Bug::NewRowPassedOver
-                | store::Bug::MissedKeyNotCertified
-                | store::Bug::WriteSeesSnapshot
-                | store::Bug::GapNotLocked,
+                store::Bug::NewRowPassedOver | store::Bug::WriteSeesSnapshot | store::Bug::GapNotLocked,
             ) => "gaps",
             Bug::Store(
                 store::Bug::LockLeavesNoMark
+                | store::Bug::MissedKeyNotCertified
                 | store::Bug::WriteIgnoresMarks
                 | store::Bug::IndexGapIgnored
                 | store::Bug::SnapshotOlderThanLock
@@ -303,7 +301,7 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::EditNotCertified | S::RenameHalfDone => &["objects"],
         S::AgreedByTwo => &["refused"],
         S::NewRowPassedOver => &["missed", "gaps"],
-        S::MissedKeyNotCertified => &["missed"],
+        S::MissedKeyNotCertified => &["missed", "exclusion"],
         S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
         S::LockLeavesNoMark
         | S::WriteIgnoresMarks

@@ -29,7 +29,10 @@ const SHARED: [&str; 3] = [
     "INSERT INTO gates VALUES (@op, (SELECT -1 FROM events WHERE id = @event))",
 ];
 const ENTER_GAP: &str = "INSERT INTO gates VALUES (@op, @event)";
-const LOCK_GAP: &str = "SELECT COUNT(*) FROM gates FORCE INDEX (second) WHERE event = @event FOR SHARE";
+const LOCK_GAP: [&str; 2] = [
+    "SELECT COUNT(*) FROM gates FORCE INDEX (second) WHERE event = @event FOR SHARE",
+    "UPDATE gates FORCE INDEX (second) SET event = -1 WHERE event = @event AND id + 0 < 0",
+];
 const COUNT: &str = "SELECT COUNT(NULLIF(is_exclusive, 0)), COUNT(NULLIF(is_exclusive, 1)) FROM bookings WHERE event = @event";
 
 pub struct Bookings;
@@ -54,7 +57,7 @@ impl Op {
         match (self.role, self.event) {
             (Role::Exclusive, GATED) => format!("{ENTER_GAP}; {}", draws.pick(&EXCLUSIVE)),
             (Role::Exclusive, _) => (*draws.pick(&EXCLUSIVE)).to_owned(),
-            (Role::Shared, GATED) => LOCK_GAP.to_owned(),
+            (Role::Shared, GATED) => (*draws.pick(&LOCK_GAP)).to_owned(),
             (Role::Shared, _) => (*draws.pick(&SHARED)).to_owned(),
             (Role::Reader, _) => SHARED[0].to_owned(),
         }
