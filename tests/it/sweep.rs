@@ -246,7 +246,11 @@ fn what_was_not_seen_or_not_tried_is_not_valid() {
 
     has(doubt(sweep_checked(&cluster, "named-lock")), "use --real sql");
     has(
-        doubt(sweep(&cluster, &checkout("unchanged-write"), &[])),
+        doubt(sweep(
+            &cluster,
+            &checkout("unchanged-write"),
+            &["--check", "SELECT 1 FROM stock WHERE qty < 0"],
+        )),
         "a race has met a write that changes nothing in shop.stock",
     );
     has(

@@ -129,7 +129,10 @@ fn sweep(place: &Place, recorded: Vec<(String, Process)>, ended: &mut Vec<String
     }
     // Killed processes leave their mounts and sockets behind.
     clear_mounts(place)?;
-    let sockets = Slot::ALL.into_iter().flat_map(|slot| [place.admin_socket(slot), place.peer_socket(slot)]);
+    let sockets = Slot::ALL.into_iter().flat_map(|slot| {
+        let admin = place.admin_socket(slot);
+        [plait_proto::forwarded::socket(&admin), admin, place.peer_socket(slot)]
+    });
     for file in
         sockets.chain([place.socket(), place.pids(), place.unit_pids(), place.plan(), place.program_pids()])
     {
