@@ -31,7 +31,7 @@ Rates = Iterator[tuple[str, float]]
 
 def sql(span: str) -> Rates:
     workloads = "oltp_read_write,oltp_write_only,oltp_point_select,oltp_insert,hot_row"
-    for case in plait(f"bench sql --peer none --over three --threads 8 --for {span} --workloads {workloads}")["cases"]:
+    for case in plait(f"bench sql --peer none --over three --threads 8 --rounds 1 --for {span} --workloads {workloads}")["cases"]:
         yield case["workload"], case["sides"][0]["tps"]
         yield case["workload"] + ABORTS, case["sides"][0]["errors_per_s"]
 
