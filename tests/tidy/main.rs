@@ -57,10 +57,13 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ),
     ("plait-aim", &["plait-proto", "plait-wire"]),
     ("plait-words", &["plait-load"]),
+    ("plait-scenario", &["plait-base", "plait-load", "plait-wire", "plait-words"]),
+    ("plait-explore", &["plait-play", "plait-scenario", "plait-words"]),
     ("plait-lesson", &["plait-story", "plait-words"]),
     (
         "plait-play",
         &[
+            "plait-scenario",
             "plait-base",
             "plait-consensus",
             "plait-lesson",
@@ -179,11 +182,22 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ),
     (
         "plait-live",
-        &["plait-base", "plait-check", "plait-control", "plait-load", "plait-trial", "plait-world"],
+        &[
+            "plait-scenario",
+            "plait-base",
+            "plait-check",
+            "plait-control",
+            "plait-load",
+            "plait-trial",
+            "plait-world",
+        ],
     ),
     (
         "plait-chaos",
         &[
+            "plait-explore",
+            "plait-scenario",
+            "plait-trial",
             "plait-base",
             "plait-check",
             "plait-cli",

@@ -350,6 +350,8 @@ pub enum Verb {
     /// Step through a simulated cluster in your browser
     #[command(alias = "playground")]
     Play(verb::play::Args),
+    /// Run your own transactions and faults from a file, or explore their orders
+    Test(Box<verb::test::Args>),
     /// Run the deterministic simulator (plait-chaos)
     #[command(disable_help_flag = true)]
     Chaos {
@@ -556,7 +558,7 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
         verb::attach::permit(&ctx, command.get_name())?;
     }
     let is_run = matches!(&cli.verb, Verb::OwnTests(verb) if verb.is_run());
-    if !is_run && !matches!(cli.verb, Verb::Chaos { .. } | Verb::Project(_)) {
+    if !is_run && !matches!(cli.verb, Verb::Chaos { .. } | Verb::Test(_) | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
         rustix::process::umask(Mode::RWXG | Mode::RWXO);
     }
@@ -570,6 +572,7 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
         }
         Verb::Chaos { args } => return Err(verb::chaos::exec(&args, &ctx.place, ctx.say.json)),
         Verb::Play(args) => return Err(verb::chaos::exec(&args.words(), &ctx.place, ctx.say.json)),
+        Verb::Test(args) => return Err(verb::chaos::exec(&args.words(), &ctx.place, ctx.say.json)),
         Verb::Bench { args } => return Err(verb::chaos::exec_bench(&args)),
         Verb::Completion { shell } => {
             let mut script = Vec::new();
@@ -681,6 +684,7 @@ async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Bench { .. }
         | Verb::Chaos { .. }
         | Verb::Play(_)
+        | Verb::Test(_)
         | Verb::Completion { .. }
         | Verb::ManualPages { .. }
         | Verb::Version

@@ -9,6 +9,7 @@ mod stdout;
 use clap::ValueEnum;
 use line::Shows;
 use plait_control::context::{News, Reporter};
+pub use plait_control::text::wrap;
 use std::io::{IsTerminal, Write};
 use std::time::Instant;
 
@@ -237,23 +238,6 @@ impl Reporter for Say {
             News::Begun | News::Now { .. } => {}
         }
     }
-}
-
-/// Breaks a text between words into lines of at most `width` characters.
-pub fn wrap(text: &str, width: usize) -> String {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is always one");
-        if line.is_empty() {
-            line.push_str(word);
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
-            line.push(' ');
-            line.push_str(word);
-        } else {
-            lines.push(word.to_owned());
-        }
-    }
-    lines.join("\n")
 }
 
 /// Lays out a table. Each column is as wide as its widest cell, counted in characters.

@@ -42,6 +42,7 @@ pub mod site;
 pub mod sql;
 pub mod status;
 pub(crate) mod sweep;
+pub mod test;
 pub mod trial;
 pub(crate) mod undo;
 pub mod unit;

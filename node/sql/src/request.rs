@@ -144,6 +144,8 @@ pub struct Client {
     pub tls_offered: bool,
     /// The version and the cipher of TLS, if the connection uses it.
     pub tls: Option<(&'static str, String)>,
+    /// Records or dictates the session's ids, times and random values. Only the simulator sets it.
+    pub draws: Option<crate::DrawLog>,
 }
 
 /// The character sets in which a client writes and reads.

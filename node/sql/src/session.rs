@@ -12,6 +12,7 @@
 pub(crate) mod action;
 pub(crate) mod collations;
 mod definitions;
+pub(crate) mod draws;
 pub(crate) mod env;
 mod job;
 mod known;

@@ -34,7 +34,10 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ("Use the data and host a site", &["cache", "files", "env", "site", "project", "environment", "deploy"]),
     ("Look inside", &["ls", "events", "logs", "wait", "jobs", "config", "doctor", "debug"]),
     ("Operate", &["backup", "rotate", "failover", "bootstrap", "hosts", "attach"]),
-    ("Test and measure", &["sweep", "run", "drill", "load", "probe", "compare", "risks", "chaos", "bench"]),
+    (
+        "Test and measure",
+        &["test", "sweep", "run", "drill", "load", "probe", "compare", "risks", "chaos", "bench"],
+    ),
     ("About this program", &["help", "version", "completion"]),
 ];
 

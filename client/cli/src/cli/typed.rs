@@ -5,7 +5,7 @@
 
 use clap::Command;
 use plait_control::fail::{Fail, Res};
-use plait_control::slot::Slot;
+use plait_control::slot::{Slot, listed, without_roles};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -151,33 +151,6 @@ fn restart(words: &[OsString], verb_at: usize, operands: &[usize], texts: &[Stri
         lines.extend([stop, start]);
     }
     Ok(lines)
-}
-
-fn listed(nodes: impl Iterator<Item = Slot>) -> String {
-    nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(",")
-}
-
-/// Replaces the roles in a node, a unit, a list or a link by nodes. `None` if the word names no role.
-fn without_roles(word: &str, leader: Slot) -> Option<String> {
-    const SIGNS: [char; 5] = [',', '|', '>', '-', '/'];
-    // These may be statements or files of `sql`.
-    if word.contains([' ', '.']) {
-        return None;
-    }
-    let named: String = word
-        .split_inclusive(SIGNS)
-        .map(|piece| {
-            let name = piece.trim_end_matches(SIGNS);
-            let nodes = match name {
-                "leader" => leader.to_string(),
-                "follower" => listed(leader.others().take(1)),
-                "followers" => listed(leader.others()),
-                _ => name.to_owned(),
-            };
-            nodes + &piece[name.len()..]
-        })
-        .collect();
-    (named != word).then_some(named)
 }
 
 /// The line with `operand` in place of all its operands.

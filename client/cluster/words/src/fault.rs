@@ -6,7 +6,7 @@ mod parse;
 
 use crate::fail::{Fail, Res};
 use crate::faults::{self, Way};
-use crate::slot::Slot;
+use crate::slot::{Slot, listed};
 use crate::text::quoted;
 pub use parse::{DELAY, LOSS, RATE, SHIFT, SYNC_DELAY, WORDS, word_of};
 use serde::{Deserialize, Serialize};
@@ -23,7 +23,7 @@ pub struct Links {
 impl Links {
     /// The links between one node and the two others.
     pub fn around(slot: Slot) -> Links {
-        format!("{slot}|{}", names(slot.others())).parse().expect("a node has two others")
+        format!("{slot}|{}", listed(slot.others())).parse().expect("a node has two others")
     }
 
     pub fn ways(&self) -> &[Way] {
@@ -107,10 +107,6 @@ pub enum Fault {
     },
 }
 
-fn names(slots: impl Iterator<Item = Slot>) -> String {
-    slots.map(|slot| slot.to_string()).collect::<Vec<_>>().join(",")
-}
-
 impl Fault {
     /// Its name, which is also its command.
     pub fn word(&self) -> &'static str {
@@ -160,7 +156,7 @@ impl Fault {
             | Fault::Drop { links, .. }
             | Fault::Throttle { links, .. } => links.text.clone(),
             Fault::Clock { nodes, .. } | Fault::FullDisk(nodes) | Fault::SlowDisk { nodes, .. } => {
-                names(nodes.iter().copied())
+                listed(nodes.iter().copied())
             }
         }
     }

@@ -65,3 +65,31 @@ impl From<Slot> for String {
         slot.to_string()
     }
 }
+
+/// Writes nodes as in `n1,n3`.
+pub fn listed(nodes: impl Iterator<Item = Slot>) -> String {
+    nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// Replaces the roles in a node, a unit, a list or a link by nodes. `None` if the word names no role.
+pub fn without_roles(word: &str, leader: Slot) -> Option<String> {
+    const SIGNS: [char; 5] = [',', '|', '>', '-', '/'];
+    // These may be statements or files of `sql`.
+    if word.contains([' ', '.']) {
+        return None;
+    }
+    let named: String = word
+        .split_inclusive(SIGNS)
+        .map(|piece| {
+            let name = piece.trim_end_matches(SIGNS);
+            let nodes = match name {
+                "leader" => leader.to_string(),
+                "follower" => listed(leader.others().take(1)),
+                "followers" => listed(leader.others()),
+                _ => name.to_owned(),
+            };
+            nodes + &piece[name.len()..]
+        })
+        .collect();
+    (named != word).then_some(named)
+}

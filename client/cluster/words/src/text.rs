@@ -60,6 +60,23 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
+/// Breaks a text between words into lines of at most `width` characters.
+pub fn wrap(text: &str, width: usize) -> String {
+    let mut lines = vec![String::new()];
+    for word in text.split(' ') {
+        let line = lines.last_mut().expect("there is always one");
+        if line.is_empty() {
+            line.push_str(word);
+        } else if line.chars().count() + 1 + word.chars().count() <= width {
+            line.push(' ');
+            line.push_str(word);
+        } else {
+            lines.push(word.to_owned());
+        }
+    }
+    lines.join("\n")
+}
+
 /// Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ends. The error
 /// is the number of the first line that is not valid.
 pub fn decode(bytes: &[u8]) -> Result<String, usize> {

@@ -12,7 +12,7 @@ use plait_world::workload::recorded::got;
 
 pub const DATABASE: &str = "shop";
 /// The time that a request takes to its node.
-const WAY_NS: u64 = MS / 10;
+pub const WAY_NS: u64 = MS / 10;
 /// How long a client waits for a reply, or for a node that serves.
 pub const PATIENCE_NS: u64 = 5 * SECOND;
 const RETRY_AFTER_NS: u64 = 100 * MS;
@@ -42,9 +42,26 @@ pub fn refused(slot: Slot, reply: &Reply) -> Fail {
     }
 }
 
+fn no_connection(why: String) -> Fail {
+    Fail::state("there is no connection", why).next("choose a node that serves")
+}
+
 impl Connection {
-    /// Without a node, it takes the leader. A node passes clients of the cache on to the primary that it knows.
+    /// Like [`Connection::reach`], and selects the database.
     pub async fn open(hand: &Hand, service: Service, slot: Option<Slot>) -> Res<Connection> {
+        let connection = Connection::reach(hand, service, slot).await?;
+        if service == Service::Sql {
+            // If that is refused, the first statement says why.
+            let _ = connection
+                .sql(hand, &format!("USE {DATABASE}"))
+                .await
+                .map_err(|fail| no_connection(fail.why))?;
+        }
+        Ok(connection)
+    }
+
+    /// Without a node, it takes the leader. A node passes clients of the cache on to the primary that it knows.
+    pub async fn reach(hand: &Hand, service: Service, slot: Option<Slot>) -> Res<Connection> {
         let is_led = slot.is_none();
         let find = |stage: &mut Stage| {
             let via = slot.or_else(|| stage.leader())?;
@@ -58,20 +75,15 @@ impl Connection {
                 .filter(|to| !stage.world.is_cut(via, *to) && !stage.world.is_cut(*to, via))?;
             stage.world.node(to)?.is_cache_primary(stage.world.node_now(to)).then_some(to)
         };
-        let refuse =
-            |why: String| Fail::state("there is no connection", why).next("choose a node that serves");
-        let slot =
-            hand.until(SECOND, find).await.ok_or_else(|| refuse("no leader can be reached".to_owned()))?;
-        let life = hand.look().world.life(slot).ok_or_else(|| refuse(format!("{slot} does not run")))?;
+        let slot = hand
+            .until(SECOND, find)
+            .await
+            .ok_or_else(|| no_connection("no leader can be reached".to_owned()))?;
+        let life =
+            hand.look().world.life(slot).ok_or_else(|| no_connection(format!("{slot} does not run")))?;
         let session = hand.stage().world.open_session();
         hand.stage().sessions.insert(session);
-        let connection = Connection { slot, life, session, is_led, patience_ns: PATIENCE_NS };
-        if service == Service::Sql {
-            // If that is refused, the first statement says why.
-            let _ =
-                connection.sql(hand, &format!("USE {DATABASE}")).await.map_err(|fail| refuse(fail.why))?;
-        }
-        Ok(connection)
+        Ok(Connection { slot, life, session, is_led, patience_ns: PATIENCE_NS })
     }
 
     pub fn is_open(&self, stage: &Stage) -> bool {

@@ -7,6 +7,7 @@ use plait_base::{Bytes, Slot};
 use plait_load::{Got, Service};
 use plait_replica::tree::{Answer, Change, Entry, Errno, Ino, Kind, Query, Request as Ask, op};
 use plait_replica::{Reply, Request};
+use plait_scenario::{Answer as StepAnswer, FileCall};
 use plait_words::answer::ROWS_MAX;
 use plait_words::fail::{Fail, Res};
 use serde_json::{Value, json};
@@ -42,6 +43,11 @@ pub fn parse(words: &mut Words) -> Res<Verb> {
 
 fn failed(errno: Errno) -> Fail {
     Fail::state("the files refuse", errno.to_string())
+}
+
+/// The errno behind a failure. One that the node itself has caused is `Io`.
+pub fn errno(fail: &Fail) -> Errno {
+    Errno::ALL.into_iter().find(|errno| failed(*errno) == *fail).unwrap_or(Errno::Io)
 }
 
 struct Files<'a>(&'a Hand, Connection);
@@ -195,6 +201,38 @@ pub async fn run(hand: &Hand, slot: Option<Slot>, verb: Verb) -> Res<Value> {
     let result = Files(hand, connection).run(verb).await;
     connection.close(hand);
     result
+}
+
+/// Carries out a call of a scenario.
+pub async fn call(hand: &Hand, connection: Connection, call: &FileCall) -> Res<StepAnswer> {
+    let files = Files(hand, connection);
+    let done = StepAnswer::Done(0);
+    let change = match call {
+        FileCall::Read(path) => return Ok(StepAnswer::rows(vec![vec![Some(files.read(path).await?)]])),
+        FileCall::List(path) => {
+            let name = |entry: &Entry| match entry.attr.kind {
+                Kind::Directory => [&entry.name[..], b"/"].concat(),
+                _ => entry.name.to_vec(),
+            };
+            return Ok(StepAnswer::of_names(files.list(path, usize::MAX).await?.iter().map(name).collect()));
+        }
+        FileCall::Write { path, text } => return files.write(path, text.clone().into()).await.map(|_| done),
+        FileCall::MakeDirectory(path) => return files.create(path, Kind::Directory).await.map(|_| done),
+        FileCall::Rename { from, to } => Change::Rename {
+            from: files.place(from).await?,
+            to: files.place(to).await?,
+            how: op::Rename::Replace,
+        },
+        FileCall::Remove(path) => {
+            let (parent, name) = files.place(path).await?;
+            Change::Unlink { parent, name }
+        }
+        FileCall::RemoveDirectory(path) => {
+            let (parent, name) = files.place(path).await?;
+            Change::RemoveDirectory { parent, name }
+        }
+    };
+    files.change(change).await.map(|_| done)
 }
 
 /// Removes a directory of old orders bit by bit, so that the load stays even. After a failure the rest is left.

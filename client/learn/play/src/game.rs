@@ -43,18 +43,30 @@ impl Game {
         let sitting = run.setup.lab()?.map(lab::Sitting::new);
         world.hand().settings =
             crate::nodes::first_settings(world.plan(), sitting.as_ref().map(|it| &*it.lab))?;
-        world.set_going();
         let has_setup = world.plan().is_endless();
-        let hand = Hand::new(Stage::new(world, sitting));
-        hand.spawn(async move |hand| {
+        Ok(Game::beginning_with(world, run, sitting, async move |hand| {
             if has_setup {
                 hand.sleep(READY_NS).await;
                 sessions::set_up(&hand).await;
                 lab::set_up(&hand).await;
             }
+        }))
+    }
+
+    /// A game that is ready once the task `first` has ended.
+    pub fn beginning_with(
+        mut world: World,
+        run: Run,
+        sitting: Option<lab::Sitting>,
+        first: impl AsyncFnOnce(Hand) + 'static,
+    ) -> Game {
+        world.set_going();
+        let hand = Hand::new(Stage::new(world, sitting));
+        hand.spawn(async move |hand| {
+            first(hand.clone()).await;
             hand.stage().is_ready = true;
         });
-        Ok(Game { run, hand, tasks: Vec::new(), begun: 0 })
+        Game { run, hand, tasks: Vec::new(), begun: 0 }
     }
 
     pub fn stage(&self) -> Ref<'_, Stage> {

@@ -23,6 +23,7 @@ mod playground;
 mod probes;
 pub mod replay;
 mod run;
+pub mod scenario;
 mod sessions;
 mod stage;
 #[cfg(test)]

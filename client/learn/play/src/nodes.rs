@@ -14,18 +14,22 @@ const SERVES_NS_MAX: u64 = 3 * SECOND;
 /// How long each node is down in a rolling restart.
 const RESTART_NS: u64 = 10 * MS;
 const CACHE_MIB_MAX: u64 = 64;
-const SETTINGS: &str = "galera_compat, cache.classic and limits.row_queues (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
+const SETTINGS: &str = "galera_compat, cache.classic, limits.row_queues and sql.innodb_snapshot_isolation (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
 
 /// Changes a setting, as in `galera_compat=on`.
 pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
     let (key, value) = text.split_once('=').map_or((text, ""), |(key, value)| (key.trim(), value.trim()));
-    let switch = ["off", "on", "false", "true"].iter().position(|word| *word == value).map(|at| at % 2 == 1);
+    let switch = ["off", "on", "false", "true"]
+        .iter()
+        .position(|word| word.eq_ignore_ascii_case(value))
+        .map(|at| at % 2 == 1);
     match (key, switch, value) {
         ("galera_compat", Some(is_on), _) => settings.galera_compat = is_on,
         ("cache.classic", Some(is_on), _) => {
             settings.cache = Some(if is_on { CacheMode::Classic } else { CacheMode::Safe })
         }
         ("limits.row_queues", Some(_), _) => settings.row_queues = switch,
+        ("sql.innodb_snapshot_isolation", Some(_), _) => settings.snapshot_isolation = switch,
         ("read", _, "lease") => settings.reads = Some(Reads::Lease),
         ("read", _, "index") => settings.reads = Some(Reads::Index),
         ("read", _, "local") => settings.reads = Some(Reads::Local),

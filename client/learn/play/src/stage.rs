@@ -35,6 +35,8 @@ pub struct Stage {
     pub watch: Watch,
     pub messages: Messages,
     pub is_ready: bool,
+    /// False if no page shows the run, so that `watch` and `messages` can stay empty.
+    pub is_watched: bool,
     pub deeds: Vec<Deed>,
     /// The newest commands, for the checks of a lab.
     pub journal: VecDeque<Entry>,
@@ -59,6 +61,7 @@ impl Stage {
             world,
             messages: Messages::default(),
             is_ready: false,
+            is_watched: true,
             deeds: Vec::new(),
             journal: VecDeque::new(),
             faults: Vec::new(),
@@ -82,9 +85,11 @@ impl Stage {
         let mut is_news = false;
         for note in std::mem::take(&mut self.world.hand().notes) {
             is_news |= !matches!(note, Note::Worked(_) | Note::Arrived(_));
-            self.watch.note(&self.world, &note);
+            if self.is_watched {
+                self.watch.note(&self.world, &note);
+            }
             match note {
-                Note::Sent(frame) => {
+                Note::Sent(frame) if self.is_watched => {
                     let sent = self.messages.sent(frame);
                     if self.faults.iter().flat_map(|fault| &fault.drops).any(|which| which.has(sent)) {
                         self.world.move_frame(sent.frame.number, |_| None);

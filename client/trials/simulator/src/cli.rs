@@ -120,6 +120,9 @@ enum Verb {
     /// Serve the playground. `plait play` runs this.
     #[command(hide = true)]
     Play(plait_cli::verb::play::Args),
+    /// Run scenarios. `plait test` runs this.
+    #[command(hide = true)]
+    Test(Box<plait_cli::verb::test::Args>),
     /// Run a plan again, or all plans of a directory that `hunt --save` wrote.
     Replay {
         path: PathBuf,
@@ -258,6 +261,7 @@ pub fn main() -> ExitCode {
             Ok(ExitCode::SUCCESS)
         }
         Verb::Play(args) => Ok(plait_cli::verb::play::serve::<crate::play::Tabs>(&args, json)),
+        Verb::Test(args) => Ok(crate::test::test(&args, json)),
         Verb::Live(args) => Ok(live::live(*args, json)),
     };
     answer.unwrap_or_else(|Usage(why)| {

@@ -25,6 +25,7 @@ mod play;
 mod progress;
 mod replay;
 mod shrink;
+mod test;
 mod twin;
 mod zoo_seeds;
 mod zoo_table;

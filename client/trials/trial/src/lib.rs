@@ -10,6 +10,7 @@
 pub mod compare;
 mod conn;
 mod follow;
+pub mod junit;
 mod ledger;
 mod load;
 mod orders;

@@ -141,7 +141,8 @@ impl Env<'_> {
         self.local.ids.pass_chosen(self.store, self.txn, table.info.id, run);
         let id = self.local.ids.next_of_run(self.store, table.info.id, run, rows as u64);
         self.wants_ids = id.is_none().then_some(table.info.id);
-        id.ok_or(Stop::Pause)
+        let id = id.ok_or(Stop::Pause)?;
+        Ok(self.vars.client.draws.as_ref().map_or(id, |draws| draws.id(&mut self.vars.state.draws, id)))
     }
 
     pub fn place(&mut self) -> Place {

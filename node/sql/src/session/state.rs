@@ -6,6 +6,7 @@
 
 use crate::function::Warning;
 use crate::request::Client;
+use crate::session::draws::DrawPosition;
 use crate::session::system::System;
 use crate::session::transaction::Characteristics;
 use crate::session::vars::Vars;
@@ -22,6 +23,7 @@ pub struct SessionState {
     pub found_rows: u64,
     /// The first id that the last INSERT generated.
     pub last_insert_id: i64,
+    pub draws: DrawPosition,
     pub warnings: Warnings,
     /// The choices of `SET TRANSACTION`, which apply only to the next transaction.
     pub next_transaction: Characteristics,
@@ -35,6 +37,7 @@ impl SessionState {
             row_count: -1,
             found_rows: 0,
             last_insert_id: 0,
+            draws: DrawPosition::default(),
             warnings: Warnings::default(),
             next_transaction: Characteristics::default(),
             system: Arc::new(System::new(client)),

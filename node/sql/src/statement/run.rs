@@ -86,6 +86,9 @@ impl Run {
         let mut checks = env.checks(!targets.is_empty() && !ignore && env.vars.mode().strict());
         checks.mode.strict &= !ignore;
         checks.seed = env.new_seed();
+        if let Some(draws) = &env.vars.client.draws {
+            draws.statement(&mut env.vars.state.draws, &mut checks);
+        }
         let row = compiled.first_row(env.vars, &checks)?;
         Ok(Run { parsed, compiled, row, checks, memory, part_bytes, state: None })
     }

@@ -132,6 +132,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             slow_log: self.shared.slow_log.iter().map(|(_, path)| path.display().to_string()).collect(),
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
+            draws: None,
         };
         self.ask(store::Request::Attach(Box::new(self.client.clone()))).await
     }

@@ -1,0 +1,92 @@
+//! The arguments of `plait test`. The simulator is in `plait-chaos`, so that program does the work.
+
+use crate::cli::RealArgs;
+use plait_control::faults::span;
+use std::num::NonZeroUsize;
+use std::time::Duration;
+
+const EXPLORING: &str = "Exploring";
+
+#[derive(Debug, clap::Args)]
+#[group(id = "scenarios")]
+pub struct Args {
+    /// Scenarios, or folders with *.plait files
+    #[arg(required = true, value_name = "FILE")]
+    pub files: Vec<String>,
+    /// Write the actual answers into the files
+    #[arg(long)]
+    pub update: bool,
+    /// Also write the results in JUnit's XML
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<String>,
+    /// Set a key of the nodes' configuration, as in galera_compat=on
+    #[arg(long, value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Plant this bug in the simulated nodes (see `plait chaos list`)
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["live", "real"])]
+    pub bug: Option<String>,
+    /// Run each scenario on a private cluster of real processes, and not in the simulator
+    #[arg(long)]
+    live: bool,
+    #[command(flatten)]
+    real: RealArgs,
+    /// Try the sessions in many orders, on all nodes, and with a fault at each step
+    #[arg(long, help_heading = EXPLORING, conflicts_with_all = ["update", "live", "real"])]
+    pub explore: bool,
+    /// Only these of kill, cut, pause and power-off, as in kill,cut; or none
+    #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "LIST")]
+    pub faults: Option<String>,
+    /// Most switches away from a session that could go on [default: 4, or 2 with a fault; half of that for three sessions]
+    #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "N")]
+    pub preemptions: Option<u8>,
+    /// Try all orders, and also the runs that should only repeat others
+    #[arg(long, help_heading = EXPLORING, requires = "explore")]
+    pub full: bool,
+    /// Give up on a scenario after this long [default: 10m]
+    #[arg(long = "for", help_heading = EXPLORING, requires = "explore", value_parser = span)]
+    pub time: Option<Duration>,
+    /// Number of threads [default: one for each core]
+    #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "N")]
+    pub jobs: Option<NonZeroUsize>,
+    /// Folder for the scenarios of findings [default: plait-findings]
+    #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "DIR")]
+    pub save: Option<String>,
+}
+
+impl Args {
+    pub fn is_live(&self) -> bool {
+        self.live || !self.real.settings().is_empty()
+    }
+
+    /// Each `KEY=VALUE` of the command line, with those for `--real`.
+    pub fn settings(&self) -> Vec<String> {
+        [self.set.clone(), self.real.settings()].concat()
+    }
+
+    /// The arguments for `plait-chaos`.
+    pub(crate) fn words(&self) -> Vec<String> {
+        let flags = [
+            ("update", self.update),
+            ("live", self.is_live()),
+            ("explore", self.explore),
+            ("full", self.full),
+        ];
+        let options = [
+            ("junit", self.junit.clone()),
+            ("bug", self.bug.clone()),
+            ("faults", self.faults.clone()),
+            ("preemptions", self.preemptions.map(|number| number.to_string())),
+            ("for", self.time.map(|time| format!("{}ms", time.as_millis()))),
+            ("jobs", self.jobs.map(|number| number.to_string())),
+            ("save", self.save.clone()),
+        ];
+
+        let mut words = vec!["test".to_owned()];
+        words.extend(flags.iter().filter(|(_, is_given)| *is_given).map(|(name, _)| format!("--{name}")));
+        words.extend(options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))));
+        words.extend(self.settings().iter().map(|setting| format!("--set={setting}")));
+        words.push("--".to_owned());
+        words.extend(self.files.iter().cloned());
+        words
+    }
+}

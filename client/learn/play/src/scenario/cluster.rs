@@ -1,0 +1,77 @@
+//! Makes a scenario's faults in the simulated world, and waits for the cluster's reaction.
+
+use crate::command::{self, Command};
+use crate::stage::{Hand, Stage};
+use crate::{MS, SECOND, faults, nodes};
+use plait_base::Slot;
+use plait_scenario::Action;
+use plait_words::fail::Res;
+
+const LOOK_EVERY_NS: u64 = 5 * MS;
+/// Some faults, such as a link that is cut in one direction, let the cluster never come to rest.
+const REACTION_NS_MAX: u64 = 5 * SECOND;
+
+pub async fn act(hand: &Hand, action: &Action) -> Res<()> {
+    let command = match action {
+        Action::Fault(fault) => faults::command(fault)?,
+        Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "running" => {
+            return Ok(());
+        }
+        Action::Start(node) => Command::Start(command::slot(*node)),
+        Action::Heal(id) => Command::Heal(id.clone()),
+        Action::Failover(node) => Command::Lead(command::slot(*node)),
+    };
+    Box::pin(command::carry_out(hand, command)).await.map(drop)
+}
+
+fn is_awake(stage: &Stage, slot: Slot) -> bool {
+    stage.world.node(slot).is_some() && !stage.world.is_paused(slot)
+}
+
+fn are_linked(stage: &Stage, a: Slot, b: Slot) -> bool {
+    is_awake(stage, a) && is_awake(stage, b) && !stage.world.is_cut(a, b) && !stage.world.is_cut(b, a)
+}
+
+/// True if a majority serves, provided that there is one, and each other node knows that it is cut off.
+pub fn has_reacted(stage: &Stage) -> bool {
+    let world = &stage.world;
+    let has_peer = |slot: Slot| slot.others().any(|other| are_linked(stage, slot, other));
+    let is_primary =
+        |slot: Slot| world.node(slot).is_some_and(|node| node.is_cache_primary(world.node_now(slot)));
+
+    let leader = stage.leader().filter(|leader| has_peer(*leader) && is_primary(*leader));
+    if leader.is_none() && Slot::ALL.into_iter().any(has_peer) {
+        return false;
+    }
+
+    Slot::ALL.into_iter().all(|slot| {
+        let Some(node) = world.node(slot).filter(|_| is_awake(stage, slot)) else { return true };
+        if leader.is_some_and(|leader| leader == slot || are_linked(stage, leader, slot)) {
+            node.leader() == leader && stage.serves(slot)
+        } else {
+            node.is_cut_off(world.node_now(slot))
+        }
+    })
+}
+
+/// True if the nodes that serve have applied the same entries.
+pub fn is_level(stage: &Stage) -> bool {
+    let serving = Slot::ALL.into_iter().filter(|slot| stage.serves(*slot));
+    let applied: Vec<u64> =
+        serving.filter_map(|slot| stage.status(slot)).map(|it| it.applied_index).collect();
+    applied.iter().all(|index| *index == applied[0])
+}
+
+/// Waits for a condition that is too costly to try after each message.
+pub async fn wait_until(hand: &Hand, holds: fn(&Stage) -> bool) {
+    let end_ns = hand.now() + REACTION_NS_MAX;
+    while !holds(&hand.look()) && hand.now() < end_ns {
+        hand.sleep(LOOK_EVERY_NS).await;
+    }
+}
+
+/// The highest index in any node's log.
+pub fn last_index(stage: &Stage) -> u64 {
+    let nodes = Slot::ALL.into_iter().filter_map(|slot| stage.world.node(slot));
+    nodes.map(|node| node.positions().logged).max().unwrap_or_default()
+}

@@ -1,0 +1,174 @@
+//! Turns the text of a step into requests.
+
+use crate::Service;
+use plait_base::lexer::{Kind, Lexer};
+use plait_wire::mysql::split;
+use plait_words::fail::{Fail, Res};
+
+const FILE_BYTES_MAX: usize = 64 << 10;
+const FILE_CALLS: &str =
+    "write PATH TEXT, cat PATH, ls [PATH], mkdir PATH, mv FROM TO, rm PATH and rmdir PATH";
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Call {
+    /// One statement or several, which the server separates.
+    Sql(String),
+    /// A command's name and its arguments.
+    Cache(Vec<Vec<u8>>),
+    Files(FileCall),
+}
+
+/// Paths begin at the root of the shared files, and have no `/` at either end.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum FileCall {
+    /// Replaces the whole file at once. Its directory must exist.
+    Write {
+        path: String,
+        text: String,
+    },
+    /// Its answer is one row with one cell.
+    Read(String),
+    List(String),
+    MakeDirectory(String),
+    Rename {
+        from: String,
+        to: String,
+    },
+    Remove(String),
+    RemoveDirectory(String),
+}
+
+impl Call {
+    pub fn service(&self) -> Service {
+        match self {
+            Call::Sql(_) => Service::Sql,
+            Call::Cache(_) => Service::Cache,
+            Call::Files(_) => Service::Files,
+        }
+    }
+}
+
+fn unreadable(why: impl ToString) -> Fail {
+    Fail::usage("this step can't be sent", why.to_string())
+}
+
+fn unclosed() -> Fail {
+    unreadable("a quote or a comment is not closed")
+        .next("close it, and indent each further line of the step")
+}
+
+/// True if the text is only this word, apart from a semicolon and comments.
+pub(crate) fn is_only(text: &str, word: &str) -> bool {
+    let mut tokens = Lexer::new(text).filter(|token| !matches!(token.kind, Kind::Comment | Kind::Sign(b';')));
+    tokens.next().is_some_and(|it| text[it.start..it.end].eq_ignore_ascii_case(word))
+        && tokens.next().is_none()
+}
+
+/// The calls of a step. `QUIT` has none.
+pub(crate) fn parse(service: Service, text: &str) -> Res<Vec<Call>> {
+    if is_only(text, "QUIT") {
+        return Ok(Vec::new());
+    }
+
+    let calls: Vec<Call> = match service {
+        Service::Sql => sql(text)?,
+        Service::Cache => commands(text)?.into_iter().map(cache).collect::<Res<_>>()?,
+        Service::Files => commands(text)?.iter().map(|words| files(words)).collect::<Res<_>>()?,
+    };
+    if calls.is_empty() {
+        return Err(unreadable("it is empty").next("write its request after the `>`"));
+    }
+    Ok(calls)
+}
+
+/// The statements of a script, each with its line.
+pub(crate) fn statements(script: &str) -> Res<Vec<(usize, String)>> {
+    let all = split::all(script.as_bytes()).map_err(|why| unreadable(why).next("correct that line"))?;
+    Ok(all.iter().map(|it| (it.line as usize, String::from_utf8_lossy(&it.bytes).into_owned())).collect())
+}
+
+fn sql(text: &str) -> Res<Vec<Call>> {
+    if text.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("DELIMITER")) {
+        return Ok(statements(text)?.into_iter().map(|(_, statement)| Call::Sql(statement)).collect());
+    }
+
+    // MariaDB would take a comment after the last semicolon for one more statement.
+    match Lexer::new(text).filter(|token| !matches!(token.kind, Kind::Comment | Kind::Sign(b';'))).last() {
+        None => Ok(Vec::new()),
+        Some(token) if token.kind == Kind::Unclosed => Err(unclosed()),
+        Some(token) => Ok(vec![Call::Sql(text[..token.end].to_owned())]),
+    }
+}
+
+/// Splits a text at each semicolon outside quotes and comments, and each part into words, as a shell does.
+fn commands(text: &str) -> Res<Vec<Vec<String>>> {
+    let mut parts = Vec::new();
+    let mut start = 0;
+    let mut closing = None;
+    let mut chars = text.char_indices();
+    while let Some((at, c)) = chars.next() {
+        match (closing, c) {
+            (None | Some('"'), '\\') => drop(chars.next()),
+            (Some(end), _) if c == end => closing = None,
+            (None, '\'' | '"') => closing = Some(c),
+            (None, '#') if at == start || text[..at].ends_with(char::is_whitespace) => closing = Some('\n'),
+            (None, ';') => {
+                parts.push(&text[start..at]);
+                start = at + 1;
+            }
+            _ => {}
+        }
+    }
+    parts.push(&text[start..]);
+
+    let commands: Option<Vec<Vec<String>>> = parts.into_iter().map(shlex::split).collect();
+    Ok(commands.ok_or_else(unclosed)?.into_iter().filter(|words| !words.is_empty()).collect())
+}
+
+fn cache(words: Vec<String>) -> Res<Call> {
+    let name = words[0].to_ascii_uppercase();
+    let changes_replies = name == "CLIENT" && words.get(1).is_some_and(|it| it.eq_ignore_ascii_case("REPLY"));
+    if changes_replies || name.ends_with("SUBSCRIBE") || ["MONITOR", "HELLO"].contains(&&*name) {
+        let why = format!("{name} changes how the server answers, and a step gets one answer in RESP2");
+        return Err(unreadable(why).next("to pass messages, use a list or a stream"));
+    }
+    Ok(Call::Cache(words.into_iter().map(String::into_bytes).collect()))
+}
+
+fn directory(text: &str) -> Res<String> {
+    let names: Vec<&str> = text.split('/').filter(|name| !["", "."].contains(name)).collect();
+    if names.contains(&"..") {
+        return Err(unreadable("a path can't have `..`").next("begin it at the root, as in var/report.txt"));
+    }
+    Ok(names.join("/"))
+}
+
+fn path(text: &str) -> Res<String> {
+    let path = directory(text)?;
+    if path.is_empty() {
+        return Err(unreadable("only `ls` takes the root").next("name a file, as in var/report.txt"));
+    }
+    Ok(path)
+}
+
+fn files(words: &[String]) -> Res<Call> {
+    let operands: Vec<&str> = words[1..].iter().map(String::as_str).collect();
+    Ok(Call::Files(match (&*words[0].to_ascii_lowercase(), &operands[..]) {
+        ("write", [_, text]) if text.len() > FILE_BYTES_MAX => {
+            let why = format!("a file has at most {} KiB", FILE_BYTES_MAX >> 10);
+            return Err(unreadable(why).next("write a shorter text"));
+        }
+        ("write", [file, text]) => FileCall::Write { path: path(file)?, text: (*text).to_owned() },
+        ("cat", [file]) => FileCall::Read(path(file)?),
+        ("ls", []) => FileCall::List(String::new()),
+        ("ls", [name]) => FileCall::List(directory(name)?),
+        ("mkdir", [name]) => FileCall::MakeDirectory(path(name)?),
+        ("mv", [from, to]) => FileCall::Rename { from: path(from)?, to: path(to)? },
+        ("rm", [file]) => FileCall::Remove(path(file)?),
+        ("rmdir", [name]) => FileCall::RemoveDirectory(path(name)?),
+        _ => {
+            return Err(unreadable(format!("the files take {FILE_CALLS}"))
+                .next("use one of these, with quotes around a text that has spaces"));
+        }
+    }))
+}

@@ -1,0 +1,146 @@
+//! Reads all data of the services that a scenario's sessions use, as a client would.
+
+use crate::{Answer, Call, Driver, FileCall, Row, Runner, Scenario, Service, Step};
+use plait_words::fail::{Fail, Res};
+use std::collections::BTreeMap;
+
+const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
+
+/// Each table, key, file and directory, by a name such as `table booking`.
+pub type Data = BTreeMap<String, Contents>;
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Contents {
+    /// They are sorted, unless their order is part of the data.
+    pub rows: Vec<Row>,
+    /// The time that a key of the cache has left.
+    pub expires_in_ms: Option<u64>,
+}
+
+fn text(row: &Row, column: usize) -> String {
+    String::from_utf8_lossy(row[column].as_deref().unwrap_or_default()).into_owned()
+}
+
+fn identifier(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+struct Reader<'a, D> {
+    runner: &'a mut Runner<D>,
+    /// The model for its steps.
+    step: Step,
+    data: Data,
+}
+
+impl<D: Driver> Reader<'_, D> {
+    async fn rows(&mut self, call: Call) -> Res<Vec<Row>> {
+        match self.runner.ask(&self.step.with_call(call)).await? {
+            Answer::Rows { rows, .. } => Ok(rows),
+            Answer::Done(_) => Ok(Vec::new()),
+            failure => {
+                let fail = Fail::usage("the data can't be read at the end", failure.explained());
+                Err(self.step.place.locate(fail.next("put `$ heal` and `$ up` before the checks")))
+            }
+        }
+    }
+
+    async fn cache(&mut self, words: &[&[u8]]) -> Res<Vec<Row>> {
+        self.rows(Call::Cache(words.iter().map(|word| word.to_vec()).collect())).await
+    }
+
+    async fn tables(&mut self) -> Res<()> {
+        for database in self.rows(Call::Sql("SHOW DATABASES".to_owned())).await? {
+            let database = text(&database, 0);
+            if SYSTEM_DATABASES.contains(&&*database) {
+                continue;
+            }
+
+            let tables =
+                self.rows(Call::Sql(format!("SHOW FULL TABLES FROM {}", identifier(&database)))).await?;
+            for table in tables.iter().filter(|row| text(row, 1) != "VIEW").map(|row| text(row, 0)) {
+                let query = format!("SELECT * FROM {}.{}", identifier(&database), identifier(&table));
+                let mut rows = self.rows(Call::Sql(query)).await?;
+                rows.sort();
+
+                let name = if database == "shop" { table } else { format!("{database}.{table}") };
+                self.data.insert(format!("table {name}"), Contents { rows, expires_in_ms: None });
+            }
+        }
+        Ok(())
+    }
+
+    async fn keys(&mut self) -> Res<()> {
+        let keyspace = text(&self.cache(&[b"INFO", b"keyspace"]).await?[0], 0);
+        for (database, _) in keyspace.lines().filter_map(|line| line.strip_prefix("db")?.split_once(':')) {
+            self.cache(&[b"SELECT", database.as_bytes()]).await?;
+            let suffix = if database == "0" { String::new() } else { format!(" of database {database}") };
+
+            for key in self.cache(&[b"KEYS", b"*"]).await?.into_iter().flatten().flatten() {
+                let rows = self.value(&key).await?;
+                let left = text(&self.cache(&[b"PTTL", &key]).await?[0], 0);
+                let has_expired = left == "-2";
+                if !has_expired {
+                    let contents = Contents { rows, expires_in_ms: left.parse().ok() };
+                    self.data.insert(format!("key {}{suffix}", key.escape_ascii()), contents);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn value(&mut self, key: &[u8]) -> Res<Vec<Row>> {
+        let pairs = |rows: Vec<Row>| rows.chunks(2).map(<[Row]>::concat).collect();
+        let mut rows: Vec<Row> = match &*text(&self.cache(&[b"TYPE", key]).await?[0], 0) {
+            "list" => return self.cache(&[b"LRANGE", key, b"0", b"-1"]).await,
+            "stream" => return self.cache(&[b"XRANGE", key, b"-", b"+"]).await,
+            "set" => self.cache(&[b"SMEMBERS", key]).await?,
+            "hash" => pairs(self.cache(&[b"HGETALL", key]).await?),
+            "zset" => pairs(self.cache(&[b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"]).await?),
+            _ => self.cache(&[b"GET", key]).await?,
+        };
+        rows.sort();
+        Ok(rows)
+    }
+
+    async fn files(&mut self) -> Res<()> {
+        let mut directories = vec![String::new()];
+        while let Some(directory) = directories.pop() {
+            let list = FileCall::List(directory.trim_end_matches('/').to_owned());
+            for entry in self.rows(Call::Files(list)).await? {
+                let path = format!("{directory}{}", text(&entry, 0));
+                if path.ends_with('/') {
+                    self.data.insert(format!("directory {path}"), Contents::default());
+                    directories.push(path);
+                } else {
+                    let rows = self.rows(Call::Files(FileCall::Read(path.clone()))).await?;
+                    self.data.insert(format!("file {path}"), Contents { rows, expires_in_ms: None });
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl<D: Driver> Runner<D> {
+    /// Fills [`Runner::data`].
+    pub async fn read_data(&mut self, scenario: &Scenario) -> Res<()> {
+        let Some(last) = scenario.steps().last() else { return Ok(()) };
+        let uses = |service| scenario.steps().any(|step| step.service == service && !step.is_quit());
+        self.driver.serving().await;
+
+        let step = Step { session: "check".to_owned(), placement: None, ..last.quit() };
+        let mut reader = Reader { runner: self, step, data: Data::new() };
+        if uses(Service::Sql) {
+            reader.tables().await?;
+        }
+        if uses(Service::Cache) {
+            reader.keys().await?;
+        }
+        if uses(Service::Files) {
+            reader.files().await?;
+        }
+
+        self.data = Some(reader.data);
+        Ok(())
+    }
+}

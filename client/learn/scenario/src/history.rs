@@ -1,0 +1,115 @@
+//! The events of a run, and their comparison with the expected answers.
+
+use crate::{Answer, Command, Expected, Place, Step};
+use plait_words::slot::Slot;
+use std::sync::Arc;
+
+#[derive(Debug, Clone)]
+pub enum Event {
+    /// `is_simultaneous` is true if the step was sent together with the one before it.
+    Step {
+        step: Arc<Step>,
+        node: Slot,
+        answer: Answer,
+        is_simultaneous: bool,
+    },
+    /// The answer to a step that has waited.
+    LateAnswer {
+        step: Arc<Step>,
+        answer: Answer,
+        expected: Expected,
+    },
+    /// The file expects a late answer of a session that does not wait.
+    NoLateAnswer {
+        place: Place,
+        session: String,
+        expected: Expected,
+    },
+    Command(Command),
+    /// The answer of the first node on which the check fails, or else of the last node.
+    Check {
+        step: Arc<Step>,
+        node: Slot,
+        answer: Answer,
+    },
+}
+
+/// An answer that the scenario does not allow.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mismatch {
+    pub place: Place,
+    pub what: String,
+    /// The step, as the file has it.
+    pub step: String,
+    pub expected: String,
+    pub actual: String,
+}
+
+pub(crate) fn check_passes(step: &Step, answer: &Answer) -> bool {
+    if step.expected.is_given() {
+        return step.expected.allows(answer);
+    }
+    matches!(answer, Answer::Rows { rows, .. } if rows.is_empty())
+}
+
+fn mismatch(what: String, step: &Step, expected: &Expected, usual: &str, answer: &Answer) -> Mismatch {
+    let is_syntax_error = matches!(answer, Answer::Refused { code, .. } if code == "1064");
+    let ends_with_row = step.text.lines().skip(1).last().is_some_and(|line| line.trim().starts_with('('));
+    let hint = if is_syntax_error && ends_with_row { "; an expected row must not be indented" } else { "" };
+
+    Mismatch {
+        place: step.place.clone(),
+        what: what + hint,
+        step: step.to_string(),
+        expected: if expected.is_given() { expected.text() } else { usual.to_owned() },
+        actual: answer.explained(),
+    }
+}
+
+impl Event {
+    pub fn place(&self) -> &Place {
+        match self {
+            Event::Step { step, .. } | Event::LateAnswer { step, .. } | Event::Check { step, .. } => {
+                &step.place
+            }
+            Event::NoLateAnswer { place, .. } => place,
+            Event::Command(command) => &command.place,
+        }
+    }
+
+    pub fn mismatch(&self) -> Option<Mismatch> {
+        match self {
+            Event::Step { step, node, answer, .. } if !step.expected.allows(answer) => {
+                let what = format!("{} got an unexpected answer from {node}", step.session);
+                Some(mismatch(what, step, &step.expected, "ok", answer))
+            }
+            Event::LateAnswer { step, answer, expected } if !expected.allows(answer) => {
+                let what = format!(
+                    "{} waited until line {}, and got an unexpected answer",
+                    step.session,
+                    expected.last_line()
+                );
+                Some(mismatch(what, step, expected, "ok", answer))
+            }
+            Event::NoLateAnswer { place, session, expected } => Some(Mismatch {
+                place: place.clone(),
+                what: format!("{session} does not wait here, because it has got its answer before"),
+                step: String::new(),
+                expected: format!("{session}: {}", expected.text()),
+                actual: String::new(),
+            }),
+            Event::Check { step, node, answer } if !check_passes(step, answer) => {
+                Some(mismatch(format!("the check fails on {node}"), step, &step.expected, "no rows", answer))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl Step {
+    /// False for an answer that says nothing, such as that to a BEGIN.
+    pub fn is_worth_showing(&self, answer: &Answer) -> bool {
+        let writes = |words: &Vec<String>| ["INSERT", "UPDATE", "DELETE"].contains(&&*words[0]);
+        *answer != Answer::Done(0) || self.keywords().iter().any(writes)
+    }
+}

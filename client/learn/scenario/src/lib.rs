@@ -1,0 +1,35 @@
+//! A scenario is a text file with sessions, faults and expected answers (docs/reference/scenarios.md).
+//!
+//! `parse` turns the text into a [`Scenario`]. `script` follows its lines with a [`Runner`], which holds the sessions and records a
+//! history. A [`Driver`] connects the runner to a cluster: `plait-play` has the simulated one, and `plait-live` the real one.
+//! `update` writes a history's answers into the text.
+//!
+//! This crate has no clock and opens no file.
+
+mod answer;
+mod call;
+mod command;
+mod data;
+mod driver;
+mod expected;
+mod history;
+mod parse;
+mod runner;
+mod scenario;
+mod script;
+#[cfg(test)]
+mod tests;
+mod update;
+
+pub use answer::{Answer, Row, row_text};
+pub use call::{Call, FileCall};
+pub use command::{Action, Command, Moment};
+pub use data::{Contents, Data};
+pub use driver::{ConnectionId, Driver, Patience};
+pub use expected::Expected;
+pub use history::{Event, Mismatch};
+pub use parse::BYTES_MAX;
+pub use plait_load::Service;
+pub use runner::Runner;
+pub use scenario::{Item, Place, Placement, Scenario, Step};
+pub use script::OnMismatch;

@@ -1,0 +1,218 @@
+//! A scenario after it has been read.
+
+use crate::{Answer, Call, Command, Expected, Service};
+use plait_base::lexer::{Kind, Lexer};
+use plait_words::fail::Fail;
+use plait_words::slot::Slot;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+/// A line of a file, counted from 1.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Place {
+    pub file: Arc<str>,
+    pub line: usize,
+}
+
+impl Place {
+    /// Puts the file and the line before an error.
+    pub fn locate(&self, fail: Fail) -> Fail {
+        Fail { what: format!("{self}: {}", fail.what), ..fail }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.file, self.line)
+    }
+}
+
+/// The word after `@`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Placement {
+    Node(Slot),
+    Leader,
+    Follower,
+}
+
+/// One `NAME> …` with its continuation lines and its expected answer.
+#[derive(Debug, Clone)]
+pub struct Step {
+    pub place: Place,
+    pub session: String,
+    pub service: Service,
+    pub placement: Option<Placement>,
+    pub text: String,
+    /// They are sent in turn, until one fails. `QUIT` has none.
+    pub calls: Arc<[Call]>,
+    pub expected: Expected,
+}
+
+impl Step {
+    /// Another step of the same session, without an expected answer.
+    pub fn with_call(&self, call: Call) -> Step {
+        Step { service: call.service(), calls: Arc::new([call]), ..self.quit() }
+    }
+
+    /// The step that closes this session's connections.
+    pub fn quit(&self) -> Step {
+        Step {
+            place: self.place.clone(),
+            session: self.session.clone(),
+            service: self.service,
+            placement: self.placement,
+            text: "QUIT".to_owned(),
+            calls: Arc::new([]),
+            expected: Expected::default(),
+        }
+    }
+
+    pub fn is_quit(&self) -> bool {
+        self.calls.is_empty()
+    }
+
+    /// False for `QUIT`, and for a step that is marked as skipped.
+    pub(crate) fn is_sent(&self) -> bool {
+        !self.is_quit() && !self.expected.names(&Answer::Skipped)
+    }
+
+    /// The keywords and unquoted names of each SQL statement, in upper case.
+    pub fn keywords(&self) -> Vec<Vec<String>> {
+        let mut statements = Vec::new();
+        let mut words = Vec::new();
+        for token in Lexer::new(&self.text) {
+            match token.kind {
+                Kind::Word => words.push(self.text[token.start..token.end].to_ascii_uppercase()),
+                Kind::Sign(b';') => statements.push(std::mem::take(&mut words)),
+                _ => {}
+            }
+        }
+
+        statements.push(words);
+        statements.retain(|words| !words.is_empty());
+        statements
+    }
+
+    pub fn has_keyword(&self, wanted: &str) -> bool {
+        Lexer::new(&self.text).any(|token| {
+            token.kind == Kind::Word && self.text[token.start..token.end].eq_ignore_ascii_case(wanted)
+        })
+    }
+}
+
+impl fmt::Display for Step {
+    /// Writes the step as a scenario has it, without its answer.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.session)?;
+        if self.service != usual_service(&self.session) {
+            let (name, _) = SERVICES.iter().find(|(_, it)| *it == self.service).expect("each has a name");
+            write!(f, ":{name}")?;
+        }
+
+        match self.placement {
+            Some(Placement::Node(node)) => write!(f, "@{node}")?,
+            Some(Placement::Leader) => f.write_str("@leader")?,
+            Some(Placement::Follower) => f.write_str("@follower")?,
+            None => {}
+        }
+        write!(f, "> {}", self.text)
+    }
+}
+
+const SERVICES: [(&str, Service); 3] =
+    [("sql", Service::Sql), ("cache", Service::Cache), ("files", Service::Files)];
+
+pub(crate) fn service_named(word: &str) -> Option<Service> {
+    SERVICES.iter().find(|(name, _)| name.eq_ignore_ascii_case(word)).map(|(_, service)| *service)
+}
+
+/// The service of a step that names none.
+pub(crate) fn usual_service(session: &str) -> Service {
+    service_named(session).unwrap_or(Service::Sql)
+}
+
+#[derive(Debug, Clone)]
+pub enum Item {
+    /// One step, or several that are sent at the same time. The fault comes inside the first.
+    Steps {
+        steps: Vec<Arc<Step>>,
+        fault: Option<Command>,
+    },
+    /// `NAME: ANSWER`, for a step that has waited.
+    LateAnswer {
+        place: Place,
+        session: String,
+        expected: Expected,
+    },
+    Command(Command),
+    Check(Arc<Step>),
+    /// `check> serial`. It is the last item.
+    SerialCheck(Place),
+}
+
+impl Item {
+    pub fn place(&self) -> &Place {
+        match self {
+            Item::Steps { steps, .. } => &steps[0].place,
+            Item::LateAnswer { place, .. } | Item::SerialCheck(place) => place,
+            Item::Command(command) => &command.place,
+            Item::Check(step) => &step.place,
+        }
+    }
+
+    /// Its last line, with the expected answer.
+    pub(crate) fn last_line(&self) -> usize {
+        match self {
+            Item::Steps { steps, .. } => steps[steps.len() - 1].expected.last_line(),
+            Item::LateAnswer { expected, .. } => expected.last_line(),
+            Item::Check(step) => step.expected.last_line(),
+            Item::Command(_) | Item::SerialCheck(_) => self.place().line,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Default)]
+pub struct Scenario {
+    pub name: String,
+    pub text: String,
+    /// The text of each file that a `SOURCE` names, by that name.
+    pub sources: BTreeMap<String, String>,
+    /// Each `KEY=VALUE` of `$ up --set`.
+    pub settings: Vec<(Place, String)>,
+    /// A `SOURCE` has become one step for each of its statements.
+    pub setup: Vec<Arc<Step>>,
+    /// The set-up as it is written.
+    pub written_setup: Vec<Step>,
+    pub items: Vec<Item>,
+}
+
+impl Scenario {
+    /// The steps of all sessions, in the file's order.
+    pub fn steps(&self) -> impl Iterator<Item = &Arc<Step>> {
+        self.items.iter().flat_map(|item| match item {
+            Item::Steps { steps, .. } => &steps[..],
+            _ => &[],
+        })
+    }
+
+    pub fn checks(&self) -> impl Iterator<Item = &Arc<Step>> {
+        self.items.iter().filter_map(|item| match item {
+            Item::Check(step) => Some(step),
+            _ => None,
+        })
+    }
+
+    /// All commands, with those inside a step.
+    pub fn commands(&self) -> impl Iterator<Item = &Command> {
+        self.items.iter().filter_map(|item| match item {
+            Item::Steps { fault, .. } => fault.as_ref(),
+            Item::Command(command) => Some(command),
+            _ => None,
+        })
+    }
+
+    pub fn serial_check(&self) -> Option<&Place> {
+        self.items.last().filter(|item| matches!(item, Item::SerialCheck(_))).map(Item::place)
+    }
+}

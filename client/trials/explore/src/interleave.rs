@@ -1,0 +1,283 @@
+//! Makes the run of one schedule.
+//!
+//! Invariant: it does only what the lines of a scenario can do, so that its history can be saved as one.
+
+use crate::schedule::{Disturbance, ENTRIES_MAX, FaultKind, PlannedFault, Schedule, Turn};
+use crate::sessions::Sessions;
+use plait_play::scenario::Simulated;
+use plait_scenario::{Answer, Command, Event, Expected, Patience, Placement, Runner, Service, Step};
+use plait_words::fail::{Fail, Res};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A blocking command of the cache is given up after this time, if the session that would wake it may have failed.
+const BLOCKED_MAX: Patience = Patience::UpTo(Duration::from_secs(3));
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum State {
+    Ready,
+    Waiting,
+    Succeeded,
+    Failed,
+}
+
+struct Interleaving<'a> {
+    runner: &'a mut Runner<Simulated>,
+    sessions: &'a Sessions,
+    schedule: &'a Schedule,
+    is_pruned: bool,
+    states: Vec<State>,
+    /// Number of steps that each session has sent.
+    sent: Vec<usize>,
+    /// Number of events that `states` reflects.
+    seen: usize,
+    /// The fault that is made and not healed.
+    standing: Option<PlannedFault>,
+    turns: Vec<Turn>,
+}
+
+fn is_only_sleep(step: &Step) -> bool {
+    step.has_keyword("SLEEP") && step.keywords().concat().len() == 2
+}
+
+impl Interleaving<'_> {
+    fn number_of(&self, step: &Step) -> usize {
+        self.sessions.all.iter().position(|it| it.name == step.session).expect("the step is a session's")
+    }
+
+    fn step(&self, session: usize, number: usize) -> Arc<Step> {
+        self.sessions.all[session].steps[number].placed[self.schedule.nodes[session].at()].clone()
+    }
+
+    fn take_step(&mut self, session: usize) -> Arc<Step> {
+        self.sent[session] += 1;
+        self.step(session, self.sent[session] - 1)
+    }
+
+    async fn send(&mut self, steps: &[Arc<Step>], fault: Option<&Command>) -> Res<()> {
+        let struck = self.standing.filter(|fault| !fault.kind.ends_process()).and_then(|fault| fault.node);
+        let patience = |step: &Step| {
+            let is_sleeping = is_only_sleep(step) && step.placement != struck.map(Placement::Node);
+            if is_sleeping { Patience::LONGEST } else { Patience::Brief }
+        };
+        self.runner.steps(steps, fault, &patience).await
+    }
+
+    fn all_in(&self, state: State) -> Vec<usize> {
+        (0..self.states.len()).filter(|session| self.states[*session] == state).collect()
+    }
+
+    fn command(&self, verb: &str, fault: PlannedFault) -> Command {
+        let node = fault.node.map_or("all".to_owned(), |node| node.to_string());
+        let words = if verb == "heal" { vec![verb.to_owned()] } else { vec![verb.to_owned(), node] };
+        Command { place: self.step(0, 0).place.clone(), words, moment: fault.moment }
+    }
+
+    /// Makes this turn's fault if that comes before the step, and returns it if it comes inside.
+    async fn fault(&mut self) -> Res<Option<Command>> {
+        let Some(Disturbance::Fault(fault)) = self.disturbance() else { return Ok(None) };
+        let command = self.command(fault.kind.word(), fault);
+        self.standing = Some(fault);
+        if fault.moment.is_some() {
+            return Ok(Some(command));
+        }
+
+        self.runner.command(&command).await?;
+        Ok(None)
+    }
+
+    async fn heal(&mut self) -> Res<()> {
+        let Some(fault) = self.standing.take() else { return Ok(()) };
+        let verb = match fault.kind {
+            FaultKind::Kill | FaultKind::PowerOff => "start",
+            FaultKind::Pause => "resume",
+            FaultKind::Cut => "heal",
+        };
+        self.runner.command(&self.command(verb, PlannedFault { moment: None, ..fault })).await
+    }
+
+    fn disturbance(&self) -> Option<Disturbance> {
+        self.schedule.disturbance.filter(|(turn, _)| *turn == self.turns.len()).map(|(_, it)| it)
+    }
+
+    /// Skips the rest of a session's steps, and closes its connections.
+    async fn end(&mut self, session: usize, state: State) -> Res<()> {
+        self.states[session] = state;
+        let last = self.step(session, self.sent[session] - 1);
+        if state == State::Succeeded && self.runner.is_in_transaction(&last.session) {
+            let what = format!("{} ends inside a transaction", last.session);
+            let fail = Fail::usage(what, "each run would roll it back, and so would show nothing");
+            return Err(last.place.locate(fail.next("end the session with COMMIT or ROLLBACK")));
+        }
+
+        for number in self.sent[session]..self.sessions.all[session].steps.len() {
+            self.runner.skip(&self.step(session, number));
+        }
+        self.send(&[Arc::new(last.quit())], None).await
+    }
+
+    /// Takes the answers that have come, and ends the sessions that have failed or have sent all their steps.
+    async fn take_answers(&mut self) -> Res<()> {
+        loop {
+            for (step, has_arrived) in self.runner.pending() {
+                if has_arrived {
+                    self.runner.late_answer(&step.session, Expected::default()).await?;
+                }
+            }
+
+            let Some(event) = self.runner.history.get(self.seen) else { return Ok(()) };
+            self.seen += 1;
+            let (Event::Step { step, answer, .. } | Event::LateAnswer { step, answer, .. }) = event else {
+                continue;
+            };
+
+            let session = self.number_of(step);
+            let has_more = self.sent[session] < self.sessions.all[session].steps.len();
+            match answer {
+                _ if matches!(self.states[session], State::Succeeded | State::Failed) => {}
+                Answer::Waits => self.states[session] = State::Waiting,
+                _ if !answer.is_success() => self.end(session, State::Failed).await?,
+                _ if has_more => self.states[session] = State::Ready,
+                _ => self.end(session, State::Succeeded).await?,
+            }
+        }
+    }
+
+    /// Sends a session's next steps for as long as nobody else can notice them. Returns true if it can go on.
+    async fn send_local_steps(&mut self, session: usize) -> Res<bool> {
+        let own = &self.sessions.all[session];
+        while self.is_pruned
+            && self.states[session] == State::Ready
+            && self.sent[session] + 1 < own.steps.len()
+            && own.steps[self.sent[session]].is_local
+            && !self.runner.is_in_transaction(&own.name)
+        {
+            let step = self.take_step(session);
+            self.send(&[step], None).await?;
+            self.take_answers().await?;
+        }
+        Ok(self.states[session] == State::Ready)
+    }
+
+    fn choose(&self, ready: &[usize]) -> (usize, Turn) {
+        let previous =
+            self.turns.last().and_then(|turn| turn.chosen).map(usize::from).filter(|it| ready.contains(it));
+        let planned = self.schedule.order.get(self.turns.len()).copied().map(usize::from);
+        let chosen = planned.or(previous).unwrap_or(ready[0]);
+
+        let is_busy = |session: &usize| {
+            *session == chosen
+                || self.sent[*session] > 0 && matches!(self.states[*session], State::Ready | State::Waiting)
+        };
+        let turn = Turn {
+            chosen: Some(chosen as u8),
+            others: ready.iter().filter(|other| **other != chosen).map(|other| *other as u8).collect(),
+            continues: previous.is_some(),
+            busy_nodes: (0..self.states.len())
+                .filter(is_busy)
+                .map(|session| self.schedule.nodes[session])
+                .collect(),
+            ..Turn::default()
+        };
+        (chosen, turn)
+    }
+
+    async fn turn(&mut self, ready: &[usize]) -> Res<()> {
+        let (chosen, mut turn) = self.choose(ready);
+        let mut senders = vec![chosen];
+        if let Some(Disturbance::Simultaneous(other)) = self.disturbance() {
+            senders.push(other.into());
+        }
+
+        let mut able = Vec::new();
+        for session in senders {
+            if self.send_local_steps(session).await? {
+                able.push(session);
+            }
+        }
+        let fault = self.fault().await?;
+        let steps: Vec<Arc<Step>> = able.into_iter().map(|session| self.take_step(session)).collect();
+        self.send(&steps, fault.as_ref()).await?;
+
+        if let [step] = &steps[..]
+            && !step.is_quit()
+        {
+            let last = self.runner.history.last();
+            turn.has_succeeded = matches!(last, Some(Event::Step { answer, .. }) if answer.is_success());
+            turn.entries = self.runner.driver.entries_of_last_step().min(ENTRIES_MAX) as u8;
+            // The cache can answer before its write is in the log.
+            turn.has_written = turn.entries > 0 || step.service == Service::Cache;
+        }
+        self.turns.push(turn);
+        Ok(())
+    }
+
+    /// Goes on when all sessions wait: lets time pass, or else heals the fault, or else gives up a step.
+    async fn unblock(&mut self, waiting: &[usize]) -> Res<()> {
+        let struck = self.standing.and_then(|fault| fault.node);
+        let spared = waiting.iter().filter(|session| struck != Some(self.schedule.nodes[**session]));
+        let steps: Vec<Arc<Step>> =
+            spared.map(|session| self.step(*session, self.sent[*session] - 1)).collect();
+
+        let has_excuse = self.schedule.has_fault() || self.states.contains(&State::Failed);
+        let is_blocked = has_excuse && steps.iter().all(|step| step.service == Service::Cache);
+        let patience = if is_blocked { BLOCKED_MAX } else { Patience::LONGEST };
+
+        if self.runner.wait(&|step| steps.iter().any(|it| it.session == step.session), patience).await {
+            Ok(())
+        } else if self.standing.is_some() {
+            self.heal().await
+        } else if is_blocked {
+            self.end(waiting[0], State::Failed).await
+        } else {
+            Err(steps[0].waits_for_ever())
+        }
+    }
+
+    async fn run(&mut self) -> Res<()> {
+        let scenario = &self.sessions.scenario;
+        self.runner.set_up(scenario).await?;
+
+        loop {
+            match (&self.all_in(State::Ready)[..], &self.all_in(State::Waiting)[..]) {
+                ([], []) => break,
+                ([], waiting) => self.unblock(waiting).await?,
+                (ready, _) => self.turn(ready).await?,
+            }
+            self.take_answers().await?;
+        }
+        self.fault().await?;
+        self.turns.push(Turn::default());
+        self.heal().await?;
+
+        for check in scenario.checks() {
+            self.runner.check(check).await?;
+        }
+        if self.sessions.must_be_serial() {
+            self.runner.read_data(scenario).await?;
+        }
+        Ok(())
+    }
+}
+
+pub(crate) async fn run(
+    runner: &mut Runner<Simulated>,
+    sessions: &Sessions,
+    schedule: &Schedule,
+    is_pruned: bool,
+) -> Res<Vec<Turn>> {
+    let count = sessions.all.len();
+    let mut interleaving = Interleaving {
+        runner,
+        sessions,
+        schedule,
+        is_pruned,
+        states: vec![State::Ready; count],
+        sent: vec![0; count],
+        seen: 0,
+        standing: None,
+        turns: Vec::new(),
+    };
+    interleaving.run().await?;
+    Ok(interleaving.turns)
+}

@@ -1,0 +1,23 @@
+//! `plait test --explore`: tries a scenario's sessions in many orders, on all nodes, and with one fault (docs/reference/scenarios.md).
+//!
+//! A `schedule` names the choices of one run, and `interleave` makes that run on a new simulated cluster. Each choice that the run could
+//! have made differently gives another schedule. `search` tries them on all cores, the simplest first. The scenario's checks judge a
+//! run, or else `serial` does. `finding` writes the first wrong run as a table and as a scenario, which `written` runs.
+//!
+//! Invariant: the verdict depends neither on the number of threads nor on their speed, unless the time runs out.
+//! Source: Musuvathi and Qadeer, "Iterative Context Bounding for Systematic Testing of Multithreaded Programs", 2007.
+
+mod finding;
+mod interleave;
+mod outcome;
+mod schedule;
+mod search;
+mod serial;
+mod sessions;
+mod written;
+
+pub use finding::{Cause, Finding};
+pub use schedule::{Bounds, FaultKind};
+pub use search::{Exploration, Limits, Observer, SearchVerdict, explore};
+pub use sessions::Sessions;
+pub use written::{WrittenRun, run_as_written};

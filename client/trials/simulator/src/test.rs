@@ -1,0 +1,97 @@
+//! `plait test` runs scenarios as they are written, or explores them.
+
+mod exploring;
+pub(crate) mod files;
+mod live;
+mod results;
+
+use crate::cli::{Usage, find_bug};
+use plait_cli::verb::test::Args;
+use plait_control::fail::{Code, Fail, Res};
+use plait_explore::{WrittenRun, run_as_written};
+use plait_play::scenario::Simulator;
+use plait_scenario::{OnMismatch, Scenario};
+use plait_world::zoo::{self, Bug};
+use results::{FileResult, Results};
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// A written answer can change how long the runner waits, and so a later answer. The file is run until that ends.
+const UPDATES_MAX: usize = 4;
+
+fn run_once(
+    args: &Args,
+    bug: Option<Bug>,
+    scenario: &Arc<Scenario>,
+    on_mismatch: OnMismatch,
+) -> Res<WrittenRun> {
+    if args.is_live() {
+        return live::run(scenario, &args.settings(), on_mismatch).map(WrittenRun::of);
+    }
+    run_as_written(&Simulator::new(scenario, &args.settings(), bug)?, scenario, on_mismatch)
+}
+
+fn update(args: &Args, bug: Option<Bug>, path: &Path, old: &Arc<Scenario>) -> Res<FileResult> {
+    let mut scenario = old.clone();
+    let mut run = run_once(args, bug, &scenario, OnMismatch::Continue)?;
+    for _ in 0..UPDATES_MAX {
+        let text = scenario.updated(&run.history);
+        if text == scenario.text {
+            break;
+        }
+        scenario = Arc::new(files::parse(path, &text)?);
+        run = run_once(args, bug, &scenario, OnMismatch::Continue)?;
+    }
+
+    let is_updated = scenario.text != old.text;
+    if is_updated {
+        files::rewrite(path, &old.text, &scenario.text)?;
+    }
+    Ok(FileResult::of_run(path, run.mismatch, is_updated))
+}
+
+fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> Res<FileResult> {
+    let scenario = Arc::new(files::read(path)?);
+    if args.explore {
+        exploring::explore(args, bug, path, scenario, finding_name)
+    } else if args.update {
+        update(args, bug, path, &scenario)
+    } else {
+        Ok(FileResult::of_run(path, run_once(args, bug, &scenario, OnMismatch::Stop)?.mismatch, false))
+    }
+}
+
+fn test_all(args: &Args, results: &mut Results) -> Res<()> {
+    let bug = args.bug.as_deref().map(find_bug).transpose();
+    let bug = bug.map_err(|Usage(why)| Fail::usage("no bug is planted", why).next("plait chaos list"))?;
+    zoo::release(bug);
+    exploring::faults(args)?;
+
+    let paths = files::find(&args.files)?;
+    for (path, finding_name) in paths.iter().zip(files::distinct_names(&paths)) {
+        let began = Instant::now();
+        let result = match test_file(args, bug, path, &finding_name) {
+            Err(fail) if fail.code == Code::Interrupted => return Err(fail),
+            result => result.unwrap_or_else(|fail| FileResult::of_error(path, &fail)),
+        };
+        results.add(result, began.elapsed());
+    }
+    Ok(())
+}
+
+pub fn test(args: &Args, json: bool) -> ExitCode {
+    let mut results = Results::new(json);
+    let ran = test_all(args, &mut results);
+    let written =
+        args.junit.iter().try_for_each(|file| results.write_junit(Path::new(file), ran.as_ref().err()));
+
+    let Err(fail) = ran.and(written) else { return results.conclude() };
+    if json {
+        println!("{}", fail.json());
+    } else {
+        eprintln!("plait: {fail}");
+    }
+    ExitCode::from(fail.code as u8)
+}
