@@ -60,6 +60,50 @@ fn a_lost_request_and_a_lost_answer_are_those_of_a_node_that_dies() {
     assert_eq!(commit_after(&cluster, "d", "plait aim answer-lost COMMIT"), (Told::Gone, true));
 }
 
+pub fn kill_before_reply(cluster: &Cluster) {
+    let node: u8 = main_node(cluster)[1..].parse().unwrap();
+    let process = cluster.process(node).expect("it runs");
+
+    assert_eq!(commit_after(cluster, "killed", "plait aim kill-before-reply COMMIT"), (Told::Gone, true));
+    assert!(!process.alive());
+}
+
+#[test]
+fn a_node_is_killed_between_the_commit_and_the_reply() {
+    let cluster = shop("aim-reply");
+    kill_before_reply(&cluster);
+
+    cluster.plait(&["aim", "kill-before-reply", "INCR", "--cache"]).ok();
+    let read =
+        cluster.shell("! plait cache INCR a && plait wait --for available >&2 && plait cache GET a").ok();
+    assert_eq!(read.out.trim().trim_matches('"'), "1");
+}
+
+#[test]
+fn plait_sql_meets_aims_and_sweeps_and_gives_the_same_results_there() {
+    let cluster = shop("aim-sql");
+    let script = b"CREATE TABLE t (id INT PRIMARY KEY, v VARCHAR(9)); LOAD DATA LOCAL INFILE 'rows' INTO TABLE t;
+        INSERT IGNORE INTO t VALUES (1, 'again'); SHOW WARNINGS; SELECT HEX('\xff'), NULL, 1e0, SUM(id), COUNT(*) FROM t;
+        /*!40101 SET NAMES latin1 */; INSERT INTO t VALUES (2, '\xe9'); SELECT * FROM t; DROP TABLE t";
+    std::fs::write(cluster.home.join("bytes.sql"), script).unwrap();
+    std::fs::write(cluster.home.join("marked.sql"), "\u{feff}SET NAMES latin1; SELECT 'é'").unwrap();
+    std::fs::write(cluster.home.join("rows"), "1\tone\n").unwrap();
+    let results = || cluster.shell("plait sql --json bytes.sql && plait sql < marked.sql").ok().out;
+
+    let without_aim = results();
+    cluster.plait(&["aim", "answer-lost", "COMMIT"]).ok();
+    assert_eq!(results(), without_aim);
+
+    cluster.plait(&["sql", "n1", "-e", "COMMIT"]).ok();
+    cluster.plait(&["sql", "BEGIN; INSERT INTO orders (name) VALUES ('a'); COMMIT"]).refused(3);
+    cluster.plait(&["aim", "fired"]).ok();
+    assert!(is_stored(&mut at_door(&cluster), "a"));
+
+    let order = r#"plait sql "INSERT INTO orders (name) VALUES ('$PLAIT_ORDER')""#;
+    let swept = super::sweep(&cluster, &format!("{order} || {order}"), &[]);
+    assert!(swept.code == Some(1) && swept.out.contains("doubled"), "{swept}");
+}
+
 #[test]
 fn an_aimed_fault_is_listed_fires_once_and_can_be_healed() {
     let cluster = shop("aim-life");

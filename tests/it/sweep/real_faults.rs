@@ -1,6 +1,9 @@
 //! Makes the real cause of an injected fault on Galera or Redis, and compares what the client gets. `long` has the quick ones.
 
-use super::aim::{at_door, begin_order, commit_after, execute_after_conflict, is_stored, main_node, prepare};
+use super::aim::{
+    at_door, begin_order, commit_after, execute_after_conflict, is_stored, kill_before_reply, main_node,
+    prepare,
+};
 use super::long::cache_answers;
 use super::programs::{make_more_tables, program, sweep};
 use super::{make_tables, verdict};
@@ -155,9 +158,15 @@ fn the_real_services_give_a_client_what_each_injected_fault_does() {
     make_tables(&cluster);
     make_more_tables(&cluster);
 
-    for comparison in
-        [conflict_outside_a_transaction, stale_read, late_answer, lost_pipeline, lost_write, commits]
-    {
+    for comparison in [
+        conflict_outside_a_transaction,
+        stale_read,
+        late_answer,
+        lost_pipeline,
+        lost_write,
+        commits,
+        kill_before_reply,
+    ] {
         comparison(&cluster);
     }
 }

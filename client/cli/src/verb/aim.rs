@@ -30,6 +30,8 @@ enum What {
     LockTimeout,
     /// The server runs the request and answers, and then its node is killed
     Kill,
+    /// The server runs the request, and its node is killed before the client has the answer
+    KillBeforeReply,
     /// Makes no fault; ends with 0 if the newest aimed fault, or the named one, has fired, and otherwise with 1
     Fired,
 }
@@ -69,6 +71,7 @@ pub(super) async fn run(ctx: &Ctx, AimArgs { what, text, nth, cache }: AimArgs) 
         What::ReadOnly => Failure::ReadOnly,
         What::LockTimeout => Failure::LockTimeout,
         What::Kill => Failure::Kill,
+        What::KillBeforeReply => Failure::KillBeforeReply,
         What::Fired => return fired(ctx, text.as_deref()).await,
     };
     let service = if cache { Service::Cache } else { Service::Sql };

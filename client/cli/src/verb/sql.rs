@@ -13,8 +13,10 @@ use crate::cli::{Ctx, SqlArgs};
 use crate::say;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::faults::Fault;
 use plait_control::ops::refusal;
-use plait_control::service::Services;
+use plait_control::process::mark::{HELPER, Mark};
+use plait_control::service::{Services, SqlSession};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::text::counted;
@@ -77,9 +79,10 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
             }
         }
     }
-    // gRPC has no forwarding port (front door), so by default use the node that the SQL front door forwards to.
+
     let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
-    let mut session = open(ctx, &cluster, slot).await?;
+    let uses_proxy = args.node.is_none() && may_meet_fault(ctx, &view, is_typed);
+    let mut session = open(ctx, &cluster, slot, uses_proxy).await?;
     if let Some(aside) = std::env::var_os(plait_sweep::ASIDE_VARIABLE).filter(|_| !cluster.real().is_empty())
     {
         plait_control::home::write(aside.as_ref(), "")?;
@@ -99,6 +102,16 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
     }
 }
 
+/// True if an aim or a sweep may wait for this session's requests, which must then pass the proxy.
+/// Other sessions go straight to the proxy's node. So they work without a majority, and disturb no sweep.
+fn may_meet_fault(ctx: &Ctx, view: &talk::View, is_typed: bool) -> bool {
+    if let Some(role) = Mark::of_sweep(&ctx.place.dir()).role_of(std::process::id()) {
+        return role != HELPER && std::env::var_os(plait_sweep::ASIDE_VARIABLE).is_none();
+    }
+    // A person may aim a fault while the prompt is open.
+    view.faults.iter().any(Fault::is_aimed) || is_typed && view.front().main.is_some()
+}
+
 /// The prompt's name for the target of the statements. It helps the user to tell two SQL shells apart.
 fn prompt_name(node: Option<Slot>) -> String {
     node.map_or_else(|| "proxy".to_owned(), |slot| slot.to_string())
@@ -108,8 +121,13 @@ async fn explained(ctx: &Ctx, slot: Slot, fail: Fail) -> Fail {
     refusal::explain(&ctx.control(), slot, fail, |other| format!("sql {other}")).await
 }
 
-async fn open(ctx: &Ctx, cluster: &Cluster, slot: Slot) -> Res<Session> {
-    let opened = Services::of(cluster).sql.session(&ctx.place, slot, ctx.patience(STATEMENT_MAX)).await?;
+async fn open(ctx: &Ctx, cluster: &Cluster, slot: Slot, uses_proxy: bool) -> Res<Session> {
+    let patience = ctx.patience(STATEMENT_MAX);
+    let opened = if uses_proxy {
+        SqlSession::at_port(&ctx.place, cluster.block().door(), patience).await?
+    } else {
+        Services::of(cluster).sql.session(&ctx.place, slot, patience).await?
+    };
     let error = match async { Session::open(opened?).await }.await {
         Ok(session) => return Ok(session),
         Err(error) => error,
@@ -226,7 +244,7 @@ async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl Read + 
 /// Runs a script on n1, and shows no result.
 pub(super) async fn load(ctx: &Ctx, input: impl Read) -> Res<()> {
     let slot = Slot::ALL[0];
-    let mut session = open(ctx, &Cluster::load(&ctx.place)?, slot).await?;
+    let mut session = open(ctx, &Cluster::load(&ctx.place)?, slot, false).await?;
     each_statement(input, async |statement, is_decoded| {
         let line = statement.line;
         let done = execute(ctx, &mut session, slot, statement, is_decoded).await;

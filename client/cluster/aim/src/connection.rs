@@ -279,7 +279,10 @@ impl<'a> Connection<'a> {
             }
             _ => {}
         }
-        if matches!(failure, Some(Failure::AnswerLost | Failure::Crash | Failure::CommitLate)) {
+        if matches!(
+            failure,
+            Some(Failure::AnswerLost | Failure::Crash | Failure::CommitLate | Failure::KillBeforeReply)
+        ) {
             Err(Ending::Closed)
         } else {
             Ok(failure)

@@ -63,6 +63,8 @@ pub enum Failure {
     LockTimeout,
     /// The connection is closed, and the commit lands only before the application's next write or lock.
     CommitLate,
+    /// The server runs the request, and its node is really killed before the client has the answer. A sweep does not use this.
+    KillBeforeReply,
 }
 
 impl Failure {
@@ -87,6 +89,10 @@ impl Failure {
 
     pub fn is_race(self) -> bool {
         matches!(self, Failure::Race | Failure::FailoverRace)
+    }
+
+    pub fn kills_node(self) -> bool {
+        matches!(self, Failure::Kill | Failure::KillBeforeReply)
     }
 
     /// True if a retry can meet the same failure again, without the sweep's help.
@@ -124,6 +130,7 @@ impl Failure {
             Failure::ReadOnly => "read-only",
             Failure::LockTimeout => "lock-timeout",
             Failure::CommitLate => "commit-late",
+            Failure::KillBeforeReply => "kill-before-reply",
         }
     }
 }

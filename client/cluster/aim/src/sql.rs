@@ -334,7 +334,7 @@ impl Tap<'_> {
             _ => {}
         }
 
-        let is_lost = failure == Some(Failure::AnswerLost);
+        let is_lost = matches!(failure, Some(Failure::AnswerLost | Failure::KillBeforeReply));
         let answer = match self.read_stale(terms, &command, &request, &text).await? {
             Some(answer) => answer,
             None => self.ask(terms, &command, is_lost).await?,

@@ -1,7 +1,9 @@
 //! A SQL session on a real server, with the answers and errors of Plait's own client library.
 
+use futures_util::{StreamExt, stream};
+use mysql_async::consts::{ColumnType, StatusFlags};
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, OptsBuilder, Row};
+use mysql_async::{Conn, LocalInfileError, OptsBuilder, Row};
 use plait_library::{Answer, Error, Rows, Value, Warning};
 use std::time::Duration;
 use tokio::time::timeout;
@@ -11,11 +13,15 @@ const PASSING: [u16; 4] = [1020, 1047, 1205, 1213];
 /// The error of a commit whose outcome the server does not know.
 pub const OUTCOME_UNKNOWN: u16 = 1180;
 pub const UNKNOWN_DATABASE: u32 = 1049;
+/// Size of the packets in which a file is sent.
+const FILE_PIECE_BYTES: usize = 64 << 10;
 
 pub struct Session {
     /// `None` after a statement without an answer.
     connection: Option<Conn>,
     patience: Duration,
+    /// The numeric columns whose values stay texts, even if they are whole.
+    text_types: &'static [ColumnType],
 }
 
 fn refusal(error: mysql_async::Error, otherwise: fn(String) -> Error) -> Error {
@@ -28,10 +34,11 @@ fn refusal(error: mysql_async::Error, otherwise: fn(String) -> Error) -> Error {
     }
 }
 
-fn values(row: Row) -> Vec<Value> {
+fn values(row: Row, text_types: &[ColumnType]) -> Vec<Value> {
     let columns = row.columns();
     let value = |(value, column): (mysql_async::Value, &mysql_async::Column)| match value {
         mysql_async::Value::Bytes(bytes) => match String::from_utf8(bytes) {
+            Ok(text) if text_types.contains(&column.column_type()) => Value::Text(text),
             Ok(text) if column.column_type().is_numeric_type() => text
                 .parse()
                 .ok()
@@ -47,35 +54,55 @@ fn values(row: Row) -> Vec<Value> {
 
 /// Runs statements that are separated by semicolons, until one fails.
 pub async fn ask(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::Error> {
+    ask_typed(connection, text, &[]).await
+}
+
+async fn ask_typed(
+    connection: &mut Conn,
+    text: &[u8],
+    text_types: &[ColumnType],
+) -> Result<Answer, mysql_async::Error> {
     let (mut answer, mut result) = (Answer::default(), connection.query_iter(text).await?);
     loop {
+        // The library calls the last result empty if it has no rows, although it has a count.
+        let is_last = result.is_empty();
         let columns = result.columns_ref().iter().map(|column| column.name_str().into_owned()).collect();
         let (affected, insert_id) =
             (result.affected_rows(), result.last_insert_id().unwrap_or_default() as i64);
-        let rows = result.collect::<Row>().await?.into_iter().map(values).collect();
+        let rows = result.collect::<Row>().await?.into_iter().map(|row| values(row, text_types)).collect();
         let rows = Rows { columns, rows, ..Rows::default() };
         answer.results.push(if rows.columns.is_empty() {
             Rows { affected, insert_id, ..rows }
         } else {
             rows
         });
-        if result.is_empty() {
+        if is_last || result.columns().is_none() {
             break;
         }
     }
 
-    // A result also looks empty if the next statement has failed. Its error must not be left for the next query.
+    // The results also end if the next statement has failed. Its error must not be left for the next query.
     result.drop_result().await?;
     Ok(answer)
 }
 
-async fn ask_with_warnings(connection: &mut Conn, text: &[u8]) -> Result<Answer, mysql_async::Error> {
-    let mut answer = ask(connection, text).await?;
+async fn ask_with_warnings(
+    connection: &mut Conn,
+    text: &[u8],
+    text_types: &[ColumnType],
+) -> Result<Answer, mysql_async::Error> {
+    let mut answer = ask_typed(connection, text, text_types).await?;
     if connection.get_warnings() > 0 {
         let warning = |(level, code, message)| Warning { level, code, message };
-        answer.warnings = connection.query_map("SHOW WARNINGS", warning).await?;
+        // The statement has succeeded, even if this request fails.
+        answer.warnings = connection.query_map("SHOW WARNINGS", warning).await.unwrap_or_default();
     }
     Ok(answer)
+}
+
+/// True if the last statement has left a transaction open. `None` after an error, which does not say so.
+pub fn is_in_transaction(connection: &Conn) -> Option<bool> {
+    Some(connection.last_ok_packet()?.status_flags().contains(StatusFlags::SERVER_STATUS_IN_TRANS))
 }
 
 /// Logs in. An empty database selects none.
@@ -99,12 +126,18 @@ impl Session {
     /// Logs in at a port of 127.0.0.1. `patience` bounds the login, and each statement.
     pub async fn open(port: u16, login: [&str; 3], patience: Duration) -> Result<Session, Error> {
         match timeout(patience, connect("127.0.0.1", port, login)).await {
-            Ok(Ok(connection)) => Ok(Session { connection: Some(connection), patience }),
+            Ok(Ok(connection)) => Ok(Session { connection: Some(connection), patience, text_types: &[] }),
             Ok(Err(error)) => Err(refusal(error, |why| Error::Unreachable { why })),
             Err(_) => {
                 Err(Error::Unreachable { why: format!("port {port} did not answer before the deadline") })
             }
         }
+    }
+
+    /// Gives all decimals and floats as texts from now on, as Plait's nodes do over gRPC.
+    pub fn keep_decimals_as_text(&mut self) {
+        self.text_types =
+            &[ColumnType::MYSQL_TYPE_NEWDECIMAL, ColumnType::MYSQL_TYPE_FLOAT, ColumnType::MYSQL_TYPE_DOUBLE];
     }
 
     /// The number that the server has given to the connection.
@@ -124,11 +157,33 @@ impl Session {
         self.connection.is_none()
     }
 
+    pub fn may_be_in_transaction(&self) -> bool {
+        self.connection.as_ref().and_then(is_in_transaction).unwrap_or(true)
+    }
+
+    /// Runs a LOAD DATA LOCAL. The server gets this content, whichever file it asks for.
+    pub async fn load(&mut self, text: &[u8], content: Vec<u8>) -> Result<Answer, Error> {
+        if let Some(connection) = &mut self.connection {
+            let pieces: Vec<_> =
+                content.chunks(FILE_PIECE_BYTES).map(|piece| Ok(piece.to_vec().into())).collect();
+            connection.set_infile_handler(async { Ok(stream::iter(pieces).boxed()) });
+        }
+        let answer = self.run(text).await;
+
+        // The server may not have asked for it, and no later statement may get it.
+        if let Some(connection) = &mut self.connection {
+            connection.set_infile_handler(async { Err(LocalInfileError::NoHandler.into()) });
+        }
+        answer
+    }
+
     /// Runs statements that are separated by semicolons, until one fails.
     pub async fn run(&mut self, text: &[u8]) -> Result<Answer, Error> {
         let lost = || Error::Unreachable { why: "the session has lost its connection".to_owned() };
         let mut connection = self.connection.take().ok_or_else(lost)?;
-        let answer = match timeout(self.patience, ask_with_warnings(&mut connection, text)).await {
+        let answer = match timeout(self.patience, ask_with_warnings(&mut connection, text, self.text_types))
+            .await
+        {
             Ok(answer) => answer.map_err(|error| refusal(error, |why| Error::Unknown { why })),
             Err(_) => Err(Error::Unknown { why: "the server did not answer before the deadline".to_owned() }),
         };

@@ -154,7 +154,7 @@ impl Choice<'_> {
                     && may_race
                     && requests[..at].iter().any(|it| commits_to(it, Service::Cache))
             }
-            Failure::RequestLost | Failure::AnswerLost | Failure::Kill => true,
+            Failure::RequestLost | Failure::AnswerLost | Failure::Kill | Failure::KillBeforeReply => true,
         }
     }
 

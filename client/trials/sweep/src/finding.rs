@@ -77,7 +77,7 @@ pub(crate) fn named(request: &Request) -> String {
 pub(crate) fn clause(failure: Failure, request: &Request) -> String {
     let name = named(request);
     match failure {
-        Failure::AnswerLost => format!("the answer to {name} is lost"),
+        Failure::AnswerLost | Failure::KillBeforeReply => format!("the answer to {name} is lost"),
         Failure::Conflict => format!("{name} meets a conflict (error 1213)"),
         Failure::Refused if request.service == Service::Sql => format!("{name} is refused (error 1047)"),
         Failure::Refused => format!("{name} is refused (READONLY)"),

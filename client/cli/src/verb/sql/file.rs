@@ -11,10 +11,12 @@ use std::path::Path;
 /// Largest file, in bytes. A request has at most 64 MiB with its other fields.
 const FILE_BYTES_MAX: u64 = (64 << 20) - 64;
 
+fn refuse<T>(why: String, next: &str) -> Res<T> {
+    Err(Fail::new(Code::Invalid, "the file is not loaded", why).next(next))
+}
+
 /// The content to give to the node, if any. `named` is the file in the statement, and `wanted` the one in the answer.
 pub(super) fn content(named: Option<Vec<u8>>, wanted: Option<&str>) -> Res<Option<Vec<u8>>> {
-    let refuse =
-        |why: String, next: &str| Err(Fail::new(Code::Invalid, "the file is not loaded", why).next(next));
     let named = match (named, wanted) {
         (None, None) => return Ok(None),
         // Other bytes than ASCII depend on the character set.
@@ -28,7 +30,11 @@ pub(super) fn content(named: Option<Vec<u8>>, wanted: Option<&str>) -> Res<Optio
             return refuse(why, "use the mariadb client, or upgrade the nodes: plait rotate --help");
         }
     };
-    let (path, mut content) = (Path::new(OsStr::from_bytes(&named)), Vec::new());
+    read(&named).map(Some)
+}
+
+pub(super) fn read(named: &[u8]) -> Res<Vec<u8>> {
+    let (path, mut content) = (Path::new(OsStr::from_bytes(named)), Vec::new());
     match std::fs::File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut content)) {
         Err(error) => refuse(
             format!("can't read '{}': {error}", path.display()),
@@ -37,7 +43,7 @@ pub(super) fn content(named: Option<Vec<u8>>, wanted: Option<&str>) -> Res<Optio
         Ok(size) if size as u64 > FILE_BYTES_MAX => {
             refuse(format!("'{}' has 64 MiB or more", path.display()), "split it, and load each part")
         }
-        Ok(_) => Ok(Some(content)),
+        Ok(_) => Ok(content),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The session of `plait sql`: over gRPC for Plait's own store, and over MySQL's protocol for a real server.
+//! The session of `plait sql`: over gRPC for Plait's own store, and over MySQL's protocol for a real server or the proxy.
 
 use super::{file, first_line};
 
@@ -11,28 +11,28 @@ use plait_wire::mysql::split::Statement;
 
 pub(super) enum Session {
     Plait(Shell),
-    Real(real::sql::Session),
+    MySql(real::sql::Session),
 }
 
 impl Session {
     pub async fn open(session: SqlSession) -> Result<Session, Error> {
         match session {
             SqlSession::Grpc(session) => Shell::open(session).await.map(Session::Plait),
-            SqlSession::MySql(session) => Ok(Session::Real(session)),
+            SqlSession::MySql(session) => Ok(Session::MySql(session)),
         }
     }
 
     pub fn gone(&self) -> bool {
         match self {
             Session::Plait(shell) => shell.gone(),
-            Session::Real(session) => session.gone(),
+            Session::MySql(session) => session.gone(),
         }
     }
 
     pub fn may_be_in_transaction(&self) -> bool {
         match self {
             Session::Plait(shell) => shell.in_transaction(),
-            Session::Real(_) => true,
+            Session::MySql(session) => session.may_be_in_transaction(),
         }
     }
 
@@ -40,14 +40,39 @@ impl Session {
     pub async fn run(&mut self, statement: Statement, is_decoded: bool) -> Res<Result<Answer, Error>> {
         match self {
             Session::Plait(shell) => run_on_plait(shell, statement, is_decoded).await,
-            Session::Real(_) if literal::local_file(&statement.bytes).is_some() => {
-                let why = "`plait sql` gives no file to a real server";
-                Err(Fail::usage(format!("this is not run: {}", first_line(&statement.bytes)), why)
-                    .next("use the client `mariadb`, with --local-infile"))
-            }
-            Session::Real(session) => Ok(session.run(&statement.bytes).await),
+            Session::MySql(session) => run_over_mysql(session, &statement.bytes, is_decoded).await,
         }
     }
+}
+
+/// True for a SET that names Latin-1, also in a dump's conditional comment.
+fn may_announce_latin1(statement: &[u8]) -> bool {
+    let mut words = statement
+        .split(|byte| !byte.is_ascii_alphanumeric())
+        .filter(|word| word.first().is_some_and(u8::is_ascii_alphabetic));
+    words.next().is_some_and(|word| word.eq_ignore_ascii_case(b"SET"))
+        && words.any(|word| word.eq_ignore_ascii_case(b"latin1"))
+}
+
+async fn run_over_mysql(
+    session: &mut real::sql::Session,
+    statement: &[u8],
+    is_decoded: bool,
+) -> Res<Result<Answer, Error>> {
+    if let Some(named) = literal::local_file(statement) {
+        let what = format!("this is not run: {}", first_line(statement));
+        let content = file::read(&named).map_err(|fail| Fail { what, ..fail })?;
+        return Ok(session.load(statement, content).await);
+    }
+
+    let answer = session.run(statement).await;
+    if answer.is_err() || !may_announce_latin1(statement) {
+        return Ok(answer);
+    }
+
+    // Results are printed as UTF-8, and a decoded script is sent as UTF-8.
+    let correction = if is_decoded { "SET NAMES utf8mb4" } else { "SET character_set_results = utf8mb4" };
+    Ok(session.run(correction.as_bytes()).await.and(answer))
 }
 
 async fn run_on_plait(

@@ -10,7 +10,7 @@ use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
 use crate::ports::Block;
 use crate::real::Service;
-use crate::real::sql::{Session, UNKNOWN_DATABASE};
+use crate::real::sql::Session;
 use crate::slot::Slot;
 use crate::supervise::Role;
 use crate::supervise::talk::NodeState;
@@ -291,16 +291,7 @@ impl Provider for Galera {
 #[async_trait]
 impl Sql for Galera {
     async fn session(&self, place: &Place, slot: Slot, patience: Duration) -> Res<Result<SqlSession, Error>> {
-        let (port, Login { user, password, database }) =
-            (Cluster::load(place)?.block().sql(slot), Login::told(place)?);
-        let session = match Session::open(port, [&user, &password, &database], patience).await {
-            // The user needs a session to create it again.
-            Err(Error::Refused { code: UNKNOWN_DATABASE, .. }) => {
-                Session::open(port, [&user, &password, ""], patience).await
-            }
-            opened => opened,
-        };
-        Ok(session.map(SqlSession::MySql))
+        SqlSession::at_port(place, Cluster::load(place)?.block().sql(slot), patience).await
     }
 
     fn is_strict(&self) -> bool {

@@ -1,6 +1,7 @@
 //! A session on a node's SQL server, in the protocol that the server speaks best.
 
 use super::Services;
+use crate::cluster::Login;
 use crate::fail::{Fail, Res};
 use crate::home::Place;
 use crate::real;
@@ -22,6 +23,26 @@ impl SqlSession {
         session.map_err(|error| {
             Fail::state(format!("{slot} accepts no session"), error.to_string()).next("choose another node")
         })
+    }
+
+    /// Logs in with MySQL's protocol, at a node's port or at the proxy's.
+    pub async fn at_port(place: &Place, port: u16, patience: Duration) -> Res<Result<SqlSession, Error>> {
+        let Login { user, password, database } = Login::told(place)?;
+        let mut session = match real::sql::Session::open(port, [&user, &password, &database], patience).await
+        {
+            // The user needs a session to create it again.
+            Err(Error::Refused { code: real::sql::UNKNOWN_DATABASE, .. }) => {
+                real::sql::Session::open(port, [&user, &password, ""], patience).await
+            }
+            opened => opened,
+        };
+
+        if let Ok(session) = &mut session
+            && !Services::at(place)?.real().contains(&real::Service::Sql)
+        {
+            session.keep_decimals_as_text();
+        }
+        Ok(session.map(SqlSession::MySql))
     }
 
     pub async fn sql(&mut self, statement: &str) -> Result<Done, Error> {

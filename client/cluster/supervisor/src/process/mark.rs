@@ -85,7 +85,8 @@ impl Mark {
         set_limit(command.env_remove(self.variable), None);
     }
 
-    fn role_of(&self, pid: u32) -> Option<u8> {
+    /// `None` if the process does not have this mark.
+    pub fn role_of(&self, pid: u32) -> Option<u8> {
         if let Some(limit) = limit_of(pid).filter(|limit| limit & self.mask() == self.bits()) {
             return Some(limit as u8 & COMMAND);
         }

@@ -6,7 +6,7 @@ use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use crate::task::spawn_local;
 use crate::{home, ports};
-use plait_aim::{Aim, Failure, Fired, Order, Service, Settings, Taps};
+use plait_aim::{Aim, Fired, Order, Service, Settings, Taps};
 use plait_library::LinkRule;
 use plait_proto::doors;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -68,7 +68,7 @@ impl Supervisor {
         // The end of the node may end the caller.
         let rest = spawn_local(async move {
             let mut asks = vec![Ask::Heal { id: Some(fired.id) }];
-            asks.extend((fired.failure == Failure::Kill).then_some(Ask::Kill { slot }));
+            asks.extend(fired.failure.kills_node().then_some(Ask::Kill { slot }));
             for ask in asks {
                 if let Err(fail) = self.answer(ask).await {
                     log(&fail.what);
