@@ -26,6 +26,7 @@ mod judge;
 mod labs;
 mod life;
 mod live;
+mod live_scenarios;
 mod lost_output;
 mod memory;
 mod mounts;

@@ -183,6 +183,9 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     (
         "plait-live",
         &[
+            "plait-files",
+            "plait-library",
+            "plait-proto",
             "plait-scenario",
             "plait-base",
             "plait-check",

@@ -5,11 +5,8 @@ pub(super) mod signals;
 use crate::cli::{Ctx, RealArgs};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::home::{self, Place};
-use plait_control::ops::owner::{self, Removal};
-use plait_control::ops::{env, up};
+use plait_control::ops::{env, owner, up};
 use plait_control::ports::ANY_BASE;
-use plait_control::process::Process;
 use plait_control::process::mark::{HELPER, Mark};
 use plait_control::programs::sibling;
 use rustix::fs::Mode;
@@ -77,20 +74,10 @@ async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Resul
 
 /// Gives `work` the place for a cluster, which is removed afterwards, also if this process is killed.
 pub(super) async fn on_private_cluster<T>(ctx: &Ctx, work: impl AsyncFnOnce(&Context) -> Res<T>) -> Res<T> {
-    let temporary = std::path::absolute(std::env::temp_dir()).unwrap_or_else(|_| "/tmp".into());
-    let home = temporary.join(format!("plait-run-{}", &home::secret()?[..10]));
-    std::fs::create_dir(&home).map_err(|e| Fail::file("make", &home, &e))?;
-
-    let mut private = Context::new(Place::new(home, "default")?, None);
+    let mut private = Context::new(owner::private_place()?, None);
     private.timeout = ctx.timeout;
     private.undoer = ctx.control().undoer;
-    let mut reaper = owner::appoint(&private.place, Process::myself(), Removal::Home)?;
-    let outcome = work(&private).await;
-
-    // If this fails, the reaper tries again.
-    owner::end(&private.after_cancellation(), Removal::Home).await?;
-    let _ = reaper.kill().and_then(|()| reaper.wait());
-    outcome
+    owner::in_private_place(&private, work).await
 }
 
 pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {

@@ -95,18 +95,19 @@ pub fn statuses(accounts: &[Account]) -> impl Iterator<Item = &NodeStatus> + Clo
     accounts.iter().filter_map(Account::status)
 }
 
+/// Requests the status of one node.
+pub async fn one(place: &Place, slot: Slot, deadline: Duration) -> Account {
+    let asked = async { Admin::connect(&place.admin_socket(slot), deadline).await?.status().await };
+    let fields = tokio::time::timeout(deadline, asked)
+        .await
+        .unwrap_or_else(|_| Err(format!("no answer within {} ms", deadline.as_millis())));
+    Account::new(slot, fields)
+}
+
 /// Requests the status of all three nodes.
 pub async fn all(place: &Place, deadline: Duration) -> [Account; 3] {
-    let one = async |slot: Slot| {
-        let asked = async { Admin::connect(&place.admin_socket(slot), deadline).await?.status().await };
-        let fields = tokio::time::timeout(deadline, asked)
-            .await
-            .unwrap_or_else(|_| Err(format!("no answer within {} ms", deadline.as_millis())));
-        Account::new(slot, fields)
-    };
-    let [n1, n2, n3] = Slot::ALL;
-    let (a, b, c) = tokio::join!(one(n1), one(n2), one(n3));
-    [a, b, c]
+    let [n1, n2, n3] = Slot::ALL.map(|slot| one(place, slot, deadline));
+    tokio::join!(n1, n2, n3).into()
 }
 
 /// Compares the hash chains of nodes that are at the same seqno. `None` if no two nodes are at the same

@@ -218,11 +218,16 @@ pub async fn call(hand: &Hand, connection: Connection, call: &FileCall) -> Res<S
         }
         FileCall::Write { path, text } => return files.write(path, text.clone().into()).await.map(|_| done),
         FileCall::MakeDirectory(path) => return files.create(path, Kind::Directory).await.map(|_| done),
-        FileCall::Rename { from, to } => Change::Rename {
-            from: files.place(from).await?,
-            to: files.place(to).await?,
-            how: op::Rename::Replace,
-        },
+        FileCall::Rename { from, to } => {
+            let from = files.place(from).await?;
+            let (parent, name) = files.place(to).await?;
+            // As with `mv`, a directory takes the file in.
+            let to = match files.ask(Ask::Ask(Query::Lookup { parent, name: name.clone() })).await {
+                Ok(Answer::Attr(target)) if target.kind == Kind::Directory => (target.ino, from.1.clone()),
+                _ => (parent, name),
+            };
+            Change::Rename { from, to, how: op::Rename::Replace }
+        }
         FileCall::Remove(path) => {
             let (parent, name) = files.place(path).await?;
             Change::Unlink { parent, name }

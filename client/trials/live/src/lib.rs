@@ -5,12 +5,15 @@
 //! independent client library. Running the same workloads on another system shows which guarantees that
 //! system provides.
 //!
+//! [`scenario`] runs the files of `plait test --live`.
+//!
 //! Invariant: all faults are undone before the last reads, no matter how the workload ends.
 
 mod alone;
 mod fault;
 mod one;
 mod run;
+pub mod scenario;
 mod target;
 
 pub use one::Judged;

@@ -162,14 +162,18 @@ fn from_the_clock() -> u64 {
     now.map_or(0, |now| now.as_nanos() as u64 % 1_000_000_000)
 }
 
-fn run(args: LiveArgs, say: Say) -> Res<(u64, Vec<Judged>)> {
-    let (ctx, options) = (args.context(say)?, args.options());
+pub(crate) fn block_on<T>(work: impl Future<Output = Res<T>>) -> Res<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|why| Fail::unfit("can't make a runtime", why.to_string()))?;
-    let all = runtime.block_on(plait_live::run(&ctx, &options));
+    let result = runtime.block_on(work);
     // Threads may still be blocked on a mount.
     runtime.shutdown_background();
-    Ok((options.seed, all?))
+    result
+}
+
+fn run(args: LiveArgs, say: Say) -> Res<(u64, Vec<Judged>)> {
+    let (ctx, options) = (args.context(say)?, args.options());
+    Ok((options.seed, block_on(plait_live::run(&ctx, &options))?))
 }
 
 /// The outage of each fault, for all servers together and for each.

@@ -39,7 +39,7 @@ pub async fn cache_to(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
 }
 
 /// Lets the leader of the log hand over, and with it the primary of Plait's cache.
-pub(crate) async fn hand_over(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
+pub async fn hand_over(ctx: &Context, wanted: Option<Slot>) -> Res<Moved> {
     let view = talk::view(&ctx.place).await?;
     let primary = |accounts: &[Account]| {
         accounts

@@ -16,20 +16,32 @@ use std::time::Duration;
 /// Timeout for the supervisor's answer. The supervisor itself waits up to 2 s for the nodes to confirm.
 const FAULT_MAX: Duration = Duration::from_secs(5);
 
+/// The reason why real servers can't have this fault. `None` if they can.
+pub fn needs_own_nodes(fault: &Fault) -> Option<&'static str> {
+    match fault {
+        Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) | Fault::Cut(_) | Fault::Drop { .. } => None,
+        Fault::PowerOff(_) => Some("a real server keeps what it has not synced when it is killed"),
+        Fault::Slow { .. } | Fault::Throttle { .. } => {
+            Some("packets between real servers can be dropped, but not delayed")
+        }
+        _ => Some("only Plait's own nodes can simulate it"),
+    }
+}
+
 /// Fails if the cluster has a service on which this fault can't be made.
 pub fn check(ctx: &Context, fault: &Fault) -> Res<()> {
-    let why = match fault {
-        Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) | Fault::Cut(_) | Fault::Drop { .. } => {
-            return Ok(());
-        }
-        Fault::PowerOff(_) => "a real server keeps what it has not synced when it is killed",
-        Fault::Slow { .. } | Fault::Throttle { .. } => {
-            "packets between real servers can be dropped, but not delayed"
-        }
-        _ => "only Plait's own nodes can simulate it",
-    };
+    let Some(why) = needs_own_nodes(fault) else { return Ok(()) };
     let is_possible = Services::at(&ctx.place)?.need_own(&format!("the fault `{}`", fault.word()), why);
     is_possible.map_err(|fail| fail.next("make one that works: kill, stop, pause, cut or drop"))
+}
+
+/// Fails if the fault has a delay that no cluster can have.
+pub fn check_delay(fault: &Fault) -> Res<()> {
+    match fault {
+        Fault::Slow { delay, jitter, .. } => slow(*delay, *jitter).map(drop),
+        Fault::SlowDisk { delay, .. } => slow_disk(*delay).map(drop),
+        _ => Ok(()),
+    }
 }
 
 pub async fn make(ctx: &Context, fault: &Fault) -> Res<Done> {

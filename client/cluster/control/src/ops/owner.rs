@@ -100,6 +100,25 @@ pub fn appoint(place: &Place, owner: Process, removal: Removal) -> Res<Child> {
     reaper.spawn().map_err(|e| Fail::unfit(format!("can't start {}", plait.display()), e.to_string()))
 }
 
+/// Chooses the place for a private cluster, in a temporary directory that does not exist yet.
+pub fn private_place() -> Res<Place> {
+    let temporary = std::path::absolute(std::env::temp_dir()).unwrap_or_else(|_| "/tmp".into());
+    Place::new(temporary.join(format!("plait-run-{}", &home::secret()?[..10])), "default")
+}
+
+/// Makes the directory of a [`private_place`] for `work`. It is removed afterwards with its cluster, also if this process is killed.
+pub async fn in_private_place<T>(ctx: &Context, work: impl AsyncFnOnce(&Context) -> Res<T>) -> Res<T> {
+    let home = &ctx.place.home;
+    std::fs::create_dir(home).map_err(|e| Fail::file("make", home, &e))?;
+    let mut reaper = appoint(&ctx.place, Process::myself(), Removal::Home)?;
+    let outcome = work(ctx).await;
+
+    // If this fails, the reaper tries again.
+    end(&ctx.after_cancellation(), Removal::Home).await?;
+    let _ = reaper.kill().and_then(|()| reaper.wait());
+    outcome
+}
+
 /// The work of the reaper. It ends early if the cluster is wiped, or gets another owner.
 pub async fn watch(ctx: &Context) -> Res<()> {
     let Some(own) = Ownership::read(&ctx.place) else { return Ok(()) };

@@ -28,6 +28,8 @@ pub async fn successor(place: &Place) -> Res<()> {
 async fn spawn(place: &Place, flags: &[&str], stdin: Stdio, child: &mut Option<Child>) -> Res<u32> {
     let me = std::env::current_exe()
         .map_err(|e| Fail::unfit("can't tell where plait itself is", e.to_string()))?;
+    // `plait test --live` runs in a program that can't supervise.
+    let me = if me.ends_with("plait-chaos") { crate::programs::sibling("plait")? } else { me };
     let path = place.log("supervise");
     let log =
         File::options().create(true).append(true).open(&path).map_err(|e| Fail::file("write", &path, &e))?;

@@ -1,0 +1,110 @@
+//! The client of one service on one node. It turns each reply into a scenario's answer.
+
+use super::files;
+use super::relay::Relay;
+use plait_control::cluster::{Cluster, Login};
+use plait_control::context::Context;
+use plait_control::ops;
+use plait_control::process::Process;
+use plait_control::real::sql;
+use plait_control::service::open_cache;
+use plait_control::slot::Slot;
+use plait_control::supervise::talk;
+use plait_library::{Rows, Value, resp};
+use plait_proto::doors;
+use plait_scenario::{Answer, Call, Service};
+
+pub enum Client {
+    Sql(mysql_async::Conn),
+    Cache(resp::AsyncConnection),
+    Files(Box<ops::files::Client>),
+}
+
+/// The server's end of a connection.
+pub enum Remote {
+    Socket(Relay),
+    /// A channel of gRPC would connect again by itself. It counts as ended with its node's process.
+    Process(Process),
+}
+
+impl Remote {
+    pub fn has_ended(&self) -> bool {
+        match self {
+            Remote::Socket(relay) => relay.has_ended(),
+            Remote::Process(process) => !process.alive(),
+        }
+    }
+}
+
+fn sql_result(result: Rows) -> Answer {
+    if result.columns.is_empty() {
+        return Answer::Done(result.affected);
+    }
+
+    let cell = |value: Value| match value {
+        Value::Null => None,
+        Value::Int(number) => Some(number.to_string().into_bytes()),
+        Value::Text(text) => Some(text.into_bytes()),
+        Value::Bytes(bytes) => Some(bytes.to_vec()),
+    };
+    Answer::rows(result.rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect())
+}
+
+fn disconnected<E>(_: E) -> Answer {
+    Answer::Disconnected
+}
+
+impl Client {
+    /// Connects and logs in. The error is the answer to the step that needs the connection.
+    pub async fn open(ctx: &Context, service: Service, node: Slot) -> Result<(Client, Remote), Answer> {
+        let block = Cluster::load(&ctx.place).map_err(disconnected)?.block();
+        match service {
+            Service::Sql => {
+                let Login { user, password, database } = Login::told(&ctx.place).map_err(disconnected)?;
+                let relay = Relay::to(block.sql(node)).await.map_err(disconnected)?;
+                match sql::connect("127.0.0.1", relay.port, [&user, &password, &database]).await {
+                    Ok(connection) => Ok((Client::Sql(connection), Remote::Socket(relay))),
+                    Err(mysql_async::Error::Server(error)) => Err(Answer::refused(error.code, error.message)),
+                    Err(_) => Err(Answer::Disconnected),
+                }
+            }
+            Service::Cache => {
+                let relay = Relay::to(block.port(&doors::CACHE, node)).await.map_err(disconnected)?;
+                let mut connection = open_cache(&ctx.place, relay.port).await.map_err(disconnected)?;
+                // A node that reaches no primary closes the connection after its answer to the login.
+                connection.ask(&["PING"]).await.map_err(disconnected)?;
+                Ok((Client::Cache(connection), Remote::Socket(relay)))
+            }
+            Service::Files => {
+                let view = talk::view(&ctx.place).await.map_err(disconnected)?;
+                let process = view.node(node).pid.and_then(Process::now).ok_or(Answer::Disconnected)?;
+                let client = ops::files::client(ctx, node).await.map_err(disconnected)?;
+                Ok((Client::Files(Box::new(client)), Remote::Process(process)))
+            }
+        }
+    }
+
+    pub fn is_in_transaction(&self) -> bool {
+        matches!(self, Client::Sql(connection) if sql::is_in_transaction(connection) == Some(true))
+    }
+
+    pub async fn call(&mut self, call: &Call) -> Answer {
+        match (self, call) {
+            (Client::Sql(connection), Call::Sql(text)) => match sql::ask(connection, text.as_bytes()).await {
+                Ok(reply) => {
+                    reply.results.into_iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by)
+                }
+                Err(mysql_async::Error::Server(error)) if error.code != sql::OUTCOME_UNKNOWN => {
+                    Answer::refused(error.code, error.message)
+                }
+                Err(_) => Answer::Unknown,
+            },
+            (Client::Cache(connection), Call::Cache(words)) => {
+                let reply = connection.ask_encoded(&resp::encode(words)).await;
+                reply.map_or(Answer::Unknown, |reply| Answer::of_cache(words, reply))
+            }
+            (Client::Files(client), Call::Files(call)) => files::call(client, call.clone()).await,
+            _ => unreachable!("the runner has one connection for each service"),
+        }
+    }
+}
