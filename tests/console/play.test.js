@@ -1,7 +1,7 @@
 // Drives the playground in Chromium, from `plait play`. With PLAIT_PLAY_SITE set, it also drives the static site, and Firefox.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, afterEach, before, test } from "node:test";
@@ -299,6 +299,39 @@ test("a challenge is won with faults, and its plan breaks the same promise in th
   await shows("#finding", JSON.parse(chaos("replay", "--json", await download.path())).violations[0].what);
   await done(press("Go back, and see how it came about"));
   assert.ok(await page.isHidden("#finding"));
+});
+
+test("a scenario opens from the command line, from a link and from a file, and goes step by step", async () => {
+  const [file, script] = ["own.plait", "own.sql"].map((name) => join(scratch, name));
+  writeFileSync(file, `setup> SOURCE own.sql\r\nada@n2> INSERT INTO t VALUES ('${MARKUP}')\r\ncheck> SELECT * FROM t\r\n`);
+  writeFileSync(script, "CREATE TABL t (v TEXT);");
+  const refused = spawnSync(program, ["play", "--no-open", "--port", "0", file], { encoding: "utf8", timeout: 60000 });
+  assert.equal(refused.status, 2);
+  assert.match(refused.stderr, /own.plait:1: own.sql:1: the set-up fails/);
+
+  writeFileSync(script, "CREATE TABLE t (v TEXT);");
+  hosts.file = await serveNatively(file);
+  assert.equal((await fetch(new URL("api/file/wrong", hosts.file.address))).status, 404);
+  await visit("", "file");
+  assert.ok(await page.isHidden("#tour"));
+  await shows("#key-p", "Play");
+  await done(press("Next message"));
+  await shows("#scenario [aria-current]", MARKUP);
+  await done(press("Next step"));
+  await shows("#scenario samp", "ok 1");
+  await done(press("Next step"));
+  await shows("#scenario-result", "Line 3: the check fails");
+  await shows("#scenario samp.bad", MARKUP);
+  await assertReadable(page, "play-scenario");
+
+  await done(press("Back"));
+  await copiedLink();
+  await visit(new URL(page.url()).hash);
+  await shows("#link", "plays as it did for its author");
+  await shows("#scenario [aria-current]", "check>");
+
+  await leaving(() => page.setInputFiles("input[type=file]", [script, file]));
+  await shows("#scenario [aria-current]", "ada@n2>");
 });
 
 test("a shrunk plan opens, and ends with its violation", async () => {

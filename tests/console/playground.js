@@ -21,8 +21,8 @@ export async function serveSite() {
   return { address: `http://127.0.0.1:${server.address().port}/class/`, close: () => server.close().closeAllConnections() };
 }
 
-export async function serveNatively() {
-  const child = spawn(program, ["play", "--json", "--port", "0"], { stdio: ["ignore", "pipe", "inherit"] });
+export async function serveNatively(...files) {
+  const child = spawn(program, ["play", "--json", "--port", "0", ...files], { stdio: ["ignore", "pipe", "inherit"] });
   for await (const line of createInterface(child.stdout)) return { address: JSON.parse(line).address, close: () => child.kill() };
   throw new Error("plait play has printed no address");
 }

@@ -2,6 +2,7 @@
 
 use crate::say::print_line;
 pub use plait_console::playground::Host;
+use plait_console::playground::OpenedFile;
 use plait_control::fail::{Fail, Res};
 use plait_control::ports::local;
 use std::process::ExitCode;
@@ -13,6 +14,8 @@ const USUAL_PORT: u16 = 13299;
 #[derive(Debug, clap::Args)]
 #[group(id = "playground")]
 pub struct Args {
+    /// A scenario to step through, such as a finding of `plait test --explore`
+    pub file: Option<String>,
     /// Port on 127.0.0.1 [default: 13299, or any free one if that is taken]
     #[arg(long)]
     pub port: Option<u16>,
@@ -26,7 +29,8 @@ impl Args {
     pub fn words(&self) -> Vec<String> {
         let options =
             [self.port.map(|port| format!("--port={port}")), self.no_open.then(|| "--no-open".to_owned())];
-        ["play".to_owned()].into_iter().chain(options.into_iter().flatten()).collect()
+        let file = self.file.iter().flat_map(|file| ["--".to_owned(), file.clone()]);
+        ["play".to_owned()].into_iter().chain(options.into_iter().flatten()).chain(file).collect()
     }
 }
 
@@ -38,13 +42,20 @@ async fn listen(port: Option<u16>) -> std::io::Result<(u16, TcpListener)> {
     Ok((listener.local_addr()?.port(), listener))
 }
 
-pub fn serve<H: Host>(args: &Args, json: bool) -> ExitCode {
+/// `read` turns the file of a scenario into a run of the playground.
+pub fn serve<H: Host>(args: &Args, json: bool, read: fn(&str) -> Res<String>) -> ExitCode {
     let unfit = |e: std::io::Error| {
         Fail::unfit("the playground can't be served", e.to_string()).next("choose another --port")
     };
     let served = async {
+        let opened = match &args.file {
+            Some(file) => Some(OpenedFile { run: read(file)?, token: plait_control::home::secret()? }),
+            None => None,
+        };
+        let fragment = opened.as_ref().map(|it| format!("#file={}", it.token)).unwrap_or_default();
+
         let (port, listener) = listen(args.port).await.map_err(unfit)?;
-        let address = format!("http://127.0.0.1:{port}/");
+        let address = format!("http://127.0.0.1:{port}/{fragment}");
         print_line(&match json {
             true => serde_json::json!({ "schema": "plait.play/1", "address": address }).to_string(),
             false => {
@@ -56,7 +67,7 @@ pub fn serve<H: Host>(args: &Args, json: bool) -> ExitCode {
                 print_line("No browser could be opened, so open that address yourself.");
             }
         };
-        tokio::join!(plait_console::playground::serve::<H>(listener), open).0.map_err(unfit)
+        tokio::join!(plait_console::playground::serve::<H>(listener, opened), open).0.map_err(unfit)
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unfit);
     let Err(fail): Res<()> = runtime.and_then(|runtime| runtime.block_on(served)) else {

@@ -1,6 +1,6 @@
 //! Serves the playground's page for `plait play`, and passes its requests to the simulator.
 //!
-//! It needs no token, because it holds no data: each request brings its whole run.
+//! Each request brings its whole run, and so needs no token. Only the file of `plait play FILE` has one.
 
 use crate::guard::{Guard, parameter};
 use axum::Router;
@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::IntoResponse;
 use std::path::PathBuf;
 use std::sync::Arc;
+use subtle::ConstantTimeEq;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, oneshot};
 
@@ -25,7 +26,7 @@ const FILES: &[(&str, &str)] = files!(
     "sql.js" "labs.js" "play/index.html" "play/style.css" "play/main.js" "play/host.js" "play/worker.js" "play/module.js"
     "play/link.js" "play/run.js" "play/routes.js" "play/controls.js" "play/insides.js" "play/messages.js" "play/prompts.js"
     "play/challenges.js" "play/sharing.js" "play/tour.js" "play/tour-steps.js" "play/tour.css" "play/logs.js"
-    "play/logs.css" "play/traffic.js"
+    "play/logs.css" "play/traffic.js" "play/scenario.js"
 );
 
 /// The WebAssembly module, if it is installed or built beside this program. It has the planted bugs, which a release
@@ -59,7 +60,16 @@ pub trait Host: Default {
     fn idle(&mut self) -> bool;
 }
 
-pub async fn serve<H: Host>(listener: TcpListener) -> std::io::Result<()> {
+/// The scenario of `plait play FILE`.
+pub struct OpenedFile {
+    /// In JSON.
+    pub run: String,
+    /// Keeps other users of this machine from reading the file.
+    pub token: String,
+}
+
+pub async fn serve<H: Host>(listener: TcpListener, opened: Option<OpenedFile>) -> std::io::Result<()> {
+    let opened = opened.map(Arc::new);
     let guard = Arc::new(Guard::new(String::new(), "localhost".to_owned()));
     let (requests, mut waiting) = mpsc::channel::<(String, String, oneshot::Sender<String>)>(16);
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
@@ -77,6 +87,9 @@ pub async fn serve<H: Host>(listener: TcpListener) -> std::io::Result<()> {
             let (back, answer) = oneshot::channel();
             let _ = requests.send((parameter(&uri, "tab").unwrap_or_default(), body, back)).await;
             answer.await.ok().map(|text| ("application/json", text.into()))
+        } else if let Some(token) = uri.path().strip_prefix("/api/file/") {
+            let allowed = opened.filter(|it| it.token.as_bytes().ct_eq(token.as_bytes()).into());
+            allowed.map(|it| ("application/json", it.run.clone().into()))
         } else {
             file(uri.path())
         };

@@ -11,11 +11,14 @@ use plait_base::Slot;
 use plait_lesson::record::Entry;
 use plait_words::fail::{Fail, Res};
 use plait_words::fault::{Fault, word_of};
+use plait_words::slot::without_roles;
 use serde_json::{Value, json};
 
 const JOURNAL_MAX: usize = 100;
 
 pub enum Command {
+    /// The same command for several nodes, as in `kill followers`.
+    Each(Vec<Command>),
     Fault(Standing),
     Heal(Option<String>),
     End(Slot, &'static str),
@@ -139,7 +142,52 @@ impl<'a> Words<'a> {
     }
 }
 
-pub fn parse(all: &[String]) -> Res<Command> {
+/// False for a word that is data, such as the key in `cache GET leader`.
+fn may_name_node(all: &[String], at: usize) -> bool {
+    let Some(before) = at.checked_sub(1) else { return false };
+    let option = all[at].split_once('=').map_or(&*all[before], |(name, _)| name);
+    match &*all[0] {
+        "cache" => option == "--via" && all[1..=at].iter().step_by(2).all(|word| word.starts_with('-')),
+        "files" => option == "--node",
+        "sql" => all[before] != "-e" && option != "-e",
+        _ => true,
+    }
+}
+
+/// Replaces `leader`, `follower` and `followers` by nodes.
+fn resolve_roles(all: &[String], leader: Option<Slot>) -> Res<Vec<String>> {
+    let assumed_leader = plait_words::slot::Slot::ALL[leader.map_or(0, |slot| slot.at())];
+
+    let mut resolved = all.to_vec();
+    for at in (0..all.len()).filter(|at| may_name_node(all, *at)) {
+        let (option, value) = all[at].split_at(all[at].find('=').map_or(0, |sign| sign + 1));
+        let Some(nodes) = without_roles(value, assumed_leader) else { continue };
+        if leader.is_none() {
+            return Err(Fail::usage(format!("'{value}' names no node"), "no node leads at this moment")
+                .next("name a node: n1, n2 or n3"));
+        }
+        resolved[at] = format!("{option}{nodes}");
+    }
+    Ok(resolved)
+}
+
+/// Reads a command without a cluster, as if n1 were the leader.
+pub fn check(text: &str) -> Res<Command> {
+    parse(&split(text)?, Some(Slot::ALL[0]))
+}
+
+pub fn parse(all: &[String], leader: Option<Slot>) -> Res<Command> {
+    const ON_PROCESSES: [&str; 6] = ["kill", "stop", "pause", "power-off", "start", "resume"];
+    match &resolve_roles(all, leader)?[..] {
+        [verb, list] if ON_PROCESSES.contains(&&**verb) && list.contains(',') => {
+            let commands = list.split(',').map(|node| parse_one(&[verb.clone(), node.to_owned()]));
+            commands.collect::<Res<_>>().map(Command::Each)
+        }
+        words => parse_one(words),
+    }
+}
+
+fn parse_one(all: &[String]) -> Res<Command> {
     const ACCEPT: &str = "--i-accept-data-loss";
     let words = &mut Words(all.iter().map(String::as_str).collect());
     let command = match words.word("its name")? {
@@ -209,6 +257,14 @@ pub fn parse(all: &[String]) -> Res<Command> {
 
 pub async fn carry_out(hand: &Hand, command: Command) -> Res<Value> {
     let done = match command {
+        Command::Each(commands) => {
+            let mut sentences = Vec::new();
+            for command in commands {
+                let result = Box::pin(carry_out(hand, command)).await?;
+                sentences.extend(result["done"].as_str().map(str::to_owned));
+            }
+            sentences.join(", ")
+        }
         Command::Fault(fault) => faults::make(&mut hand.stage(), fault)?,
         Command::Heal(id) => faults::heal(&mut hand.stage(), id.as_deref())?,
         Command::End(slot, how) => nodes::end(hand, slot, how).await?,
@@ -256,7 +312,8 @@ pub fn exit_code(result: &Res<Value>) -> u8 {
 /// Runs a command, and writes it into the journal.
 pub async fn run(hand: &Hand, words: Vec<String>) -> Res<Value> {
     let from_us = hand.now() / 1000;
-    let result = Box::pin(carry_out(hand, parse(&words)?)).await;
+    let command = parse(&words, hand.look().leader())?;
+    let result = Box::pin(carry_out(hand, command)).await;
     let (exit, document) = (exit_code(&result), result.clone().unwrap_or_else(|fail| fail.json()));
     let entry = Entry { words, from_us, to_us: hand.now() / 1000, exit, result: document };
     let mut stage = hand.stage();

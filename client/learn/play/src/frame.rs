@@ -38,6 +38,9 @@ pub fn of(game: &Game, is_brief: bool) -> Value {
         "switches": { "galera_compat": settings.galera_compat, "cache.classic": settings.cache == Some(CacheMode::Classic) },
         "violations": world.violations(), "found": challenge::found(world), "fingerprint": world.fingerprint(),
     });
+    if game.run.setup.scenario.is_some() {
+        frame["whole"]["scenario"] = json!(stage.walkthrough);
+    }
     frame
 }
 

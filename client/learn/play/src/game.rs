@@ -1,8 +1,9 @@
 //! Plays a run: steps the world, begins each action at its time, and lets the tasks go on whenever there is news.
 
+use crate::failure::ActionFailure;
 use crate::run::{Action, END_NS, Run};
 use crate::stage::{Deed, Hand, Stage, Task};
-use crate::{SECOND, challenge, command, lab, sessions};
+use crate::{SECOND, challenge, command, lab, sessions, walkthrough};
 use plait_words::fail::Res;
 use plait_world::world::World;
 use serde::Deserialize;
@@ -26,6 +27,8 @@ pub enum Stop {
     /// A message of one of these kinds is sent, or any message if there are none.
     Message(Vec<String>),
     Event,
+    /// A scenario goes on to its next line, or ends.
+    Line,
     /// The setup and the newest action have ended.
     Done,
 }
@@ -35,11 +38,15 @@ pub struct Game {
     hand: Hand,
     tasks: Vec<Task>,
     /// Number of actions that have begun.
-    begun: usize,
+    pub begun: usize,
 }
 
 impl Game {
     pub fn new(mut world: World, run: Run) -> Res<Game> {
+        if let Some(files) = run.setup.scenario.clone() {
+            return walkthrough::game(world, run, &files);
+        }
+
         let sitting = run.setup.lab()?.map(lab::Sitting::new);
         world.hand().settings =
             crate::nodes::first_settings(world.plan(), sitting.as_ref().map(|it| &*it.lab))?;
@@ -73,11 +80,15 @@ impl Game {
         self.hand.look()
     }
 
-    pub fn into_world(self) -> World {
+    pub fn into_stage(self) -> Stage {
         drop(self.tasks);
-        let mut world = self.hand.into_stage().world;
-        world.conclude();
-        world
+        let mut stage = self.hand.into_stage();
+        stage.world.conclude();
+        stage
+    }
+
+    pub fn into_world(self) -> World {
+        self.into_stage().world
     }
 
     /// True if all that has happened so far also happens in `run`.
@@ -92,6 +103,7 @@ impl Game {
 
         let (to_ns, events) = (to_ns.min(END_NS), self.stage().watch.told);
         let (mut seen, mut instants) = (self.stage().messages.newest(), 0_u32);
+        let line = self.stage().walkthrough.line;
         loop {
             self.settle();
             let mut stage = self.hand.stage();
@@ -107,6 +119,7 @@ impl Game {
                         .messages
                         .any_new(&mut seen, |it| kinds.is_empty() || kinds.iter().any(|kind| it.is(kind))),
                     Stop::Event => stage.watch.told > events,
+                    Stop::Line => stage.walkthrough.line != line || stage.walkthrough.has_ended,
                     Stop::Done => {
                         stage.is_ready && stage.deeds.last().is_none_or(|deed| deed.result.is_some())
                     }
@@ -143,8 +156,17 @@ impl Game {
         stage.world.mention(json!(action).to_string());
         stage.deeds.push(Deed { at: at_ns, action: action.clone(), result: None });
         drop(stage);
+
+        let has_scenario = self.run.setup.scenario.is_some();
         self.hand.spawn(async move |hand| {
-            let result = act(&hand, action).await.unwrap_or_else(|fail| json!({ "failure": fail }));
+            // The set-up of a scenario needs a cluster without faults.
+            hand.until_true(u64::MAX, |stage| stage.is_ready || !has_scenario).await;
+            let result = act(&hand, action.clone()).await;
+            if let Some(failure) = ActionFailure::of(&action, &result) {
+                hand.stage().failures.insert(at_ns, failure);
+            }
+
+            let result = result.unwrap_or_else(|fail| json!({ "failure": fail }));
             hand.stage()
                 .deeds
                 .iter_mut()

@@ -106,7 +106,7 @@ pub fn fits(lab: &Lab) -> Res<()> {
         .try_fold(Default::default(), |settings, text| nodes::set(settings, text.get_ref()))?;
     let asked = lab.checks().chain(lab.all_steps().flat_map(|step| &step.until)).flat_map(|check| &check.ask);
     for text in lab.all_steps().flat_map(|step| step.plait.iter().chain(&step.play)).chain(asked) {
-        let command = command::parse(&resolve(text, None)?)
+        let command = command::parse(&resolve(text, None)?, Some(Slot::ALL[0]))
             .map_err(|fail| refuse(format!("`{text}`: {}", fail.why)))?;
         let is_script = matches!(command, Command::Cache { words, .. } if words.first().is_some_and(|name| name.eq_ignore_ascii_case("EVAL")));
         if is_script && cfg!(target_family = "wasm") {
@@ -253,7 +253,8 @@ async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
 async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
     if let Some(text) = &check.ask {
         let words = resolve(text, hand.look().leader())?;
-        let result = Box::pin(command::carry_out(hand, command::parse(&words)?)).await;
+        let command = command::parse(&words, hand.look().leader())?;
+        let result = Box::pin(command::carry_out(hand, command)).await;
         let (exit, mut document) = (command::exit_code(&result), result?);
         document["exit"] = exit.into();
         return Ok(Some((format!("`{text}`"), document)));

@@ -11,6 +11,7 @@ mod challenge;
 mod clients;
 mod command;
 mod entries;
+mod failure;
 mod faults;
 mod files;
 mod frame;
@@ -28,11 +29,13 @@ mod sessions;
 mod stage;
 #[cfg(test)]
 mod tests;
+mod walkthrough;
 #[cfg(any(target_family = "wasm", clippy))]
 mod wasm;
 mod watch;
 
 pub use playground::Playground;
+pub use walkthrough::run_of_scenario;
 
 /// Times are nanoseconds since the beginning of a run.
 const MS: u64 = 1_000_000;

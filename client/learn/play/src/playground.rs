@@ -50,7 +50,7 @@ pub struct Playground {
 /// How far each spare game stays behind, in seconds. Each step back uses one up.
 const SPARES_BEHIND_S: [u64; 6] = [1, 2, 4, 8, 35, 65];
 
-fn begin(run: Run) -> Res<Game> {
+pub fn begin(run: Run) -> Res<Game> {
     let plan = run.setup.plan()?;
     let options = Options { hash: true, bug: zoo::world_bug(bug_of(&plan)?), ..Options::default() };
     Game::new(World::new(plan, options), run)
@@ -98,7 +98,7 @@ impl Playground {
                     "certification": challenge::certification(),
                 })
             }
-            Request::Save { run, to } => json!({ "plan": Run::parse(&run)?.save(to)?.json() }),
+            Request::Save { run, to } => json!({ "plan": self.save(run, to)?.json() }),
             Request::Open { plan } => json!(Saved::of(&Plan::parse(&plan).map_err(unusable)?)?),
             Request::Go { run, from, to, stop, brief } => {
                 let from = if stop == Stop::Never { to } else { from.min(to) };
@@ -109,6 +109,16 @@ impl Playground {
                 if has_arrived { frame::of(game, brief) } else { json!({ "reached": game.stage().now() }) }
             }
         })
+    }
+
+    fn save(&mut self, run: String, until_ns: u64) -> Res<Plan> {
+        let game = self.game_before(run, until_ns)?;
+        zoo::release(bug_of(game.stage().world.plan())?);
+        game.advance(until_ns, &Stop::Never, &|| false);
+
+        let stage = game.stage();
+        let dropped = stage.failures.iter().filter(|(_, it)| it.is_dropped).map(|(at_ns, _)| *at_ns);
+        game.run.save(until_ns, dropped.chain(stage.unfinished_actions()).collect())
     }
 
     /// A game of this run that has not gone beyond `at_ns`.

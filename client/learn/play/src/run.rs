@@ -1,6 +1,7 @@
 //! A run is a beginning, and a person's actions with their times. A link holds one, and so does a saved plan.
 
 use crate::SECOND;
+use crate::walkthrough::ScenarioFiles;
 use plait_lesson::{Lab, folder};
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
@@ -64,6 +65,8 @@ pub struct Setup {
     /// A plan of the simulator, in place of the playground's own. It stays text, because JavaScript rounds large numbers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub plan: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scenario: Option<ScenarioFiles>,
 }
 
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
@@ -80,6 +83,9 @@ pub struct Run {
 pub struct Saved {
     pub run: Run,
     pub until_ns: u64,
+    /// The times of the actions that had not been carried out when the run was saved. A replay only warns of them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub may_fail: Vec<u64>,
 }
 
 pub fn unusable(why: impl ToString) -> Fail {
@@ -96,6 +102,9 @@ impl Run {
     }
 
     fn check(&self) -> Res<()> {
+        if self.setup.scenario.is_some() && (self.setup.lab.is_some() || self.setup.challenge.is_some()) {
+            return Err(unusable("a scenario can't be part of a lab or a challenge"));
+        }
         if self.actions.len() > ACTIONS_MAX {
             return Err(unusable(format!("a run has at most {ACTIONS_MAX} actions")));
         }
@@ -108,11 +117,11 @@ impl Run {
     }
 
     /// The plan that repeats this run up to a moment.
-    pub fn save(&self, until_ns: u64) -> Res<Plan> {
+    pub fn save(&self, until_ns: u64, may_fail: Vec<u64>) -> Res<Plan> {
         let mut run = self.clone();
         run.setup.plan = None;
         run.actions.retain(|(at_ns, _)| *at_ns <= until_ns);
-        Ok(Plan { play: Some(json!(Saved { run, until_ns })), ..self.setup.plan()? })
+        Ok(Plan { play: Some(json!(Saved { run, until_ns, may_fail })), ..self.setup.plan()? })
     }
 }
 
@@ -123,6 +132,7 @@ impl Saved {
         let mut saved = saved.unwrap_or_default();
         saved.run.setup.plan = Some(json!(Plan { play: None, ..plan.clone() }).to_string());
         saved.run.setup.lab()?;
+        saved.run.setup.scenario.as_ref().map(ScenarioFiles::parse).transpose()?;
         saved.run.check().map(|()| saved)
     }
 }
@@ -137,7 +147,13 @@ impl Setup {
                 Fail::unfit("this plan can't run in WebAssembly", why).next("open it with `plait play`")
             );
         }
-        Ok(Plan { play: Some(json!({})), ..plan.unwrap_or_else(|| self.own_plan()) })
+
+        let plan = match plan {
+            Some(plan) => plan,
+            None if self.scenario.is_some() => crate::scenario::plan(),
+            None => self.own_plan(),
+        };
+        Ok(Plan { play: Some(json!({})), ..plan })
     }
 
     /// Messages take longer than on one machine, so that one can see them travel. The log is short, to save memory.

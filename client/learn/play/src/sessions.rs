@@ -45,7 +45,7 @@ async fn seated<T>(
             .next("use a session that is open"));
         }
         let busy = || {
-            Fail::state(format!("session {name} is busy"), "its last request still waits")
+            Fail::usage(format!("session {name} is busy"), "its last request still waits")
                 .next("let the time go on")
         };
         kept = seats.insert(name.to_owned(), None).map(|seat| seat.ok_or_else(busy)).transpose()?;

@@ -1,11 +1,13 @@
 //! The state that all tasks share, and the ways in which a task waits on the simulated clock.
 
+use crate::failure::ActionFailure;
 use crate::faults::Standing;
 use crate::lab::Sitting;
 use crate::loads::Job;
 use crate::messages::Messages;
 use crate::run::Action;
 use crate::sessions::Seats;
+use crate::walkthrough::Walkthrough;
 use crate::watch::Watch;
 use plait_base::Slot;
 use plait_lesson::record::Entry;
@@ -38,6 +40,8 @@ pub struct Stage {
     /// False if no page shows the run, so that `watch` and `messages` can stay empty.
     pub is_watched: bool,
     pub deeds: Vec<Deed>,
+    /// All actions that have failed, by their times.
+    pub failures: BTreeMap<u64, ActionFailure>,
     /// The newest commands, for the checks of a lab.
     pub journal: VecDeque<Entry>,
     /// The faults of links, clocks and disks, and the number of all such faults so far.
@@ -49,6 +53,7 @@ pub struct Stage {
     pub replies: BTreeMap<Ticket, Option<Reply>>,
     pub job: Option<Job>,
     pub sitting: Option<Sitting>,
+    pub walkthrough: Walkthrough,
     /// The earliest time for which a task waits.
     pub alarm_ns: u64,
     pub spawned: Vec<Box<dyn FnOnce(Hand) -> Task>>,
@@ -63,6 +68,7 @@ impl Stage {
             is_ready: false,
             is_watched: true,
             deeds: Vec::new(),
+            failures: BTreeMap::new(),
             journal: VecDeque::new(),
             faults: Vec::new(),
             faults_made: 0,
@@ -71,6 +77,7 @@ impl Stage {
             replies: BTreeMap::new(),
             job: None,
             sitting,
+            walkthrough: Walkthrough::default(),
             alarm_ns: u64::MAX,
             spawned: Vec::new(),
         }
@@ -78,6 +85,11 @@ impl Stage {
 
     pub fn now(&self) -> u64 {
         self.world.now_ns()
+    }
+
+    /// The times of the actions that have begun and not ended.
+    pub fn unfinished_actions(&self) -> impl Iterator<Item = u64> {
+        self.deeds.iter().filter(|deed| deed.result.is_none()).map(|deed| deed.at)
     }
 
     /// Hands the world's notes to those who keep them. Returns true if one of them may concern a task.

@@ -1,5 +1,8 @@
 //! Drives the playground through its interface, as the page does. `tests/console/play.test.js` tests the page itself.
 
+mod plans;
+mod scenarios;
+
 use crate::{MS, Playground, SECOND, challenge, lab};
 use plait_lesson::folder;
 use plait_world::plan::{self, Plan};

@@ -170,5 +170,10 @@ fn read_plan(ctx: &Context, faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<
     plait_world::plan::Plan::warnings(&text)
         .iter()
         .for_each(|warning| ctx.note(&format!("{name}: {warning}")));
+    if plait_world::plan::Plan::parse(&text).is_ok_and(|plan| plan.play.is_some()) {
+        ctx.note(&format!(
+            "{name}: the playground's actions are left out; use a scenario: plait test --live"
+        ));
+    }
     Ok((Some(faults), Some(Duration::from_millis(span_ms.max(1)))))
 }

@@ -260,7 +260,7 @@ pub fn main() -> ExitCode {
             show::list(json);
             Ok(ExitCode::SUCCESS)
         }
-        Verb::Play(args) => Ok(plait_cli::verb::play::serve::<crate::play::Tabs>(&args, json)),
+        Verb::Play(args) => Ok(crate::play::play(&args, json)),
         Verb::Test(args) => Ok(crate::test::test(&args, json)),
         Verb::Live(args) => Ok(live::live(*args, json)),
     };
@@ -432,8 +432,8 @@ pub fn read_plan(file: &std::path::Path) -> Result<Plan, Usage> {
 
     let plan = Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
     Plan::warnings(&text).iter().for_each(|warning| eprintln!("! {}: {warning}", file.display()));
-    plait_play::replay::check(&plan)
-        .map_err(|fail| Usage(format!("{}: {}: {}", file.display(), fail.what, fail.why)))?;
+    let warnings = plait_play::replay::check(&plan, &file.to_string_lossy(), &text).map_err(Usage)?;
+    warnings.iter().for_each(|warning| eprintln!("! {warning}"));
     Ok(plan)
 }
 

@@ -1,7 +1,10 @@
 //! The native host of the playground: one simulated cluster for each of the browser's tabs.
 
-use plait_cli::verb::play::Host;
-use plait_play::Playground;
+use crate::test::files;
+use plait_cli::verb::play::{Args, Host, serve};
+use plait_play::{Playground, run_of_scenario};
+use std::path::Path;
+use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 /// A tab whose cluster was dropped only waits longer for its next frame.
@@ -11,7 +14,7 @@ const IDLE_SLICE: Duration = Duration::from_millis(5);
 
 /// The tab that has asked last comes first.
 #[derive(Default)]
-pub struct Tabs(Vec<(String, Playground)>);
+struct Tabs(Vec<(String, Playground)>);
 
 fn late_after(slice: Duration) -> impl Fn() -> bool {
     let began = Instant::now();
@@ -30,4 +33,8 @@ impl Host for Tabs {
     fn idle(&mut self) -> bool {
         self.0.first_mut().is_some_and(|(_, playground)| playground.prepare(&late_after(IDLE_SLICE)))
     }
+}
+
+pub fn play(args: &Args, json: bool) -> ExitCode {
+    serve::<Tabs>(args, json, |file| run_of_scenario(files::read(Path::new(file))?))
 }

@@ -44,6 +44,12 @@ addEventListener("keydown", (event) => {
   if (now.moment && !isTyping && !event.ctrlKey && !event.metaKey && !event.altKey) KEYS.find(([key]) => key === event.key)?.[2]();
 });
 
+/** @param {number} factor @returns {void} */
+export function chooseSpeed(factor) {
+  speed.selectedIndex = SPEEDS.findIndex(([, own]) => own === factor);
+  now.speed = factor;
+}
+
 /** If several events have the same instant, the first of these is the main one. */
 const MAIN_EVENTS = ["elected", "campaigned", "killed", "powered_off", "stopped", "paused", "resumed", "fault_made", "faults_healed",
   "stepped_down", "handed_over", "leader_changed", "cache_primary", "lease_lost", "state_changed"];

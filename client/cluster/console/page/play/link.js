@@ -1,5 +1,5 @@
 // A run as the part of an address after `#`: `run=` and its JSON, in zlib's format and then in base64 for URLs.
-// `seed=`, `lab=` and `challenge=` name a beginning, and `tour=` a step of the tour.
+// `seed=`, `lab=` and `challenge=` name a beginning, and `tour=` a step of the tour. `file=` has the token of `plait play FILE`.
 
 const CHARS_MAX = 200000;
 export const BYTES_MAX = 1 << 20;
@@ -39,11 +39,19 @@ async function unpack(packed) {
   return null;
 }
 
+/** @param {string} token @returns {Promise<Run>} */
+async function openedFile(token) {
+  const answer = await fetch(`api/file/${encodeURIComponent(token)}`);
+  if (!answer.ok) throw new Error("this address works only while its plait play FILE runs. Open the address that the command prints now, and pass a scenario on with Copy link.");
+  return answer.json();
+}
+
 /** The host checks the run's content. @param {string} hash @returns {Promise<Place>} */
 export async function decode(hash) {
   if (hash.length > CHARS_MAX) throw new Error(TOO_LONG);
-  const { run, seed = "0", lab, challenge, tour, ...unknown } = Object.fromEntries(new URLSearchParams(hash.slice(1) || "tour=1"));
+  const { run, seed = "0", lab, challenge, tour, file, ...unknown } = Object.fromEntries(new URLSearchParams(hash.slice(1) || "tour=1"));
   if (Object.keys(unknown).length || !/^\d{1,15}$/.test(seed) || !/^[1-9]\d*$/.test(tour ?? "1")) throw new Error(DAMAGED);
+  if (file) return { run: await openedFile(file) };
   if (tour) return { run: { setup: { seed: 0 }, actions: [] }, tourStep: Number(tour) };
   if (run === undefined) return { run: { setup: { seed: Number(seed), lab, challenge }, actions: [] } };
   const place = await unpack(run).then((text) => (text === null ? TOO_LONG : JSON.parse(text))).catch(() => null);

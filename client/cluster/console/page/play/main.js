@@ -12,13 +12,14 @@ import { Panic, call } from "./host.js";
 import { decode, encode, release } from "./link.js";
 import { hears, leaveFor, now, open, play } from "./run.js";
 import { labState, standInForConsole } from "./routes.js";
-import { showControls } from "./controls.js";
+import { chooseSpeed, showControls } from "./controls.js";
 import { showInsides } from "./insides.js";
 import { showLogs } from "./logs.js";
 import { showMessages } from "./messages.js";
 import { showPrompts } from "./prompts.js";
 import { listChallenges, showConflict, showFinding } from "./challenges.js";
 import { beginTour, prepareTour, showTour } from "./tour.js";
+import { showScenario } from "./scenario.js";
 import { checkLink } from "./sharing.js";
 
 const WINDOW_MIN_MS = 15000;
@@ -36,6 +37,7 @@ function paint(lessons, moment, hasJumped) {
     showLoad(whole.job);
     showTimeline(0, Math.max(now.end / 1e6, WINDOW_MIN_MS), whole.points[whole.points.length - 1], at / 1e6);
     showPrompts(whole);
+    showScenario(whole);
     showConflict(whole.log, lessons.certification);
     showFinding(whole, moment.is_over);
     if (hasJumped) paintLabs(labState());
@@ -85,7 +87,9 @@ async function begin() {
   if (now.whole?.lab?.trouble) throw new Error(now.whole.lab.trouble);
   if (place.tourStep) return beginTour(place.tourStep);
 
-  if (place.at === undefined && !now.whole?.lab?.stops_time) play();
+  // A message of a scenario takes half a millisecond.
+  if (setup.scenario) chooseSpeed(0.001);
+  if (place.at === undefined && !setup.scenario && !now.whole?.lab?.stops_time) play();
   else hears.note("The time stands still. Press Play, or step.");
   checkLink(place);
 }

@@ -8,6 +8,7 @@ const ACTION_CHARS_MAX = 20000;
 /** The longest time that one step lets pass, and the longest that an action or a setup gets to finish. */
 const STEP_NS_MAX = 3e9;
 const FINISH_NS_MAX = 120e9;
+const RUN_NS_MAX = 3600e9;
 const FRAME_MS = 30;
 const WHOLE_EVERY_MS = 200;
 const ADDRESS_AFTER_MS = 350;
@@ -133,17 +134,20 @@ export const act = (action, finishes = false) => new Promise((done, fail) => inT
   writeAddressSoon();
 }).catch(fail));
 
-/** @param {Stop} stop @returns {Promise<unknown>} */
-export function step(stop) {
+/** @param {Stop} stop @param {number} nsMax @returns {Promise<unknown>} */
+export function step(stop, nsMax = STEP_NS_MAX) {
   now.isPlaying = false;
   return move(async () => {
-    const to = now.at + STEP_NS_MAX;
+    const to = now.at + nsMax;
     stops.push(now.at);
     await go(to, stop);
     hears.note(now.at === to ? "Nothing of that kind came in 3 s." : "");
     writeAddressSoon();
   });
 }
+
+/** Finishes the scenario's current line, however long it waits. @returns {Promise<unknown>} */
+export const nextLine = () => step("line", RUN_NS_MAX);
 
 /** `where` is asked when its turn has come, so a slider that has moved on meanwhile costs nothing. @param {() => number} where @returns {Promise<unknown>} */
 export function travel(where) {

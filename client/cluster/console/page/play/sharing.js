@@ -1,4 +1,4 @@
-// Passes a run on as a link or as a plan, and opens a plan or an instructor's lab.
+// Passes a run on as a link or as a plan, and opens a plan, a scenario or an instructor's lab.
 import { button, byId, el, fill, switchTheme } from "../dom.js";
 import { call } from "./host.js";
 import { BYTES_MAX, encode, release, shortFingerprint } from "./link.js";
@@ -51,11 +51,23 @@ async function textOf(file) {
   }
 }
 
+/** @param {string} name @param {Record<string, string>} texts @returns {Promise<void>} */
+async function openScenario(name, texts) {
+  const withPlainLineEnds = Object.entries(texts).map(([file, text]) => [file, text.replace(/\r\n?/g, "\n")]);
+  const { [name]: text, ...sources } = Object.fromEntries(withPlainLineEnds);
+  return leaveFor(await encode({ run: { setup: { scenario: { name, text, sources } }, actions: [] } }));
+}
+
 /** @param {File[]} files @returns {Promise<void>} */
 async function openFiles(files) {
-  if (files.reduce((sum, file) => sum + file.size, 0) > BYTES_MAX) throw new Error("nothing is opened: a plan or a lab may have 1 MiB here. plait chaos shrink makes a plan smaller.");
+  if (files.reduce((sum, file) => sum + file.size, 0) > BYTES_MAX) throw new Error("nothing is opened: a plan, a scenario or a lab may have 1 MiB here. plait chaos shrink makes a plan smaller.");
   const texts = Object.fromEntries(await Promise.all(files.map(async (file) => [file.name, await textOf(file)])));
   if ("lab.toml" in texts) return leaveFor(await encode({ run: { setup: { lab: "own", files: texts }, actions: [] } }));
+
+  const [name, another] = Object.keys(texts).filter((one) => /\.plait$/i.test(one));
+  if (another) throw new Error("nothing is opened: a run has one scenario. Choose only one, and its scripts.");
+  if (name) return openScenario(name, texts);
+
   /** @type {{ run: Run, until_ns: number }} */
   const { run, until_ns: at } = await inTurn(() => call({ do: "open", plan: texts[files[0].name] }));
   return leaveFor(await encode({ run, at }));
@@ -67,7 +79,7 @@ picker.addEventListener("change", () => picker.files?.length && openFiles([...pi
 /** @type {[string, () => unknown, string][]} */
 const BUTTONS = [
   ["Copy link", copyLink, "The link replays this run up to now"], ["Save plan", savePlan, "A file for plait chaos replay"],
-  ["Open", () => picker.click(), "A plan, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"],
+  ["Open", () => picker.click(), "A plan, a scenario with its scripts, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"],
 ];
 byId("sharing").append(picker, ...BUTTONS.map(([text, press, title]) => button(text, () => Promise.resolve(press()).catch(hears.trouble), { class: "quiet", title })));
 

@@ -1,6 +1,7 @@
 // The documents of `client/learn/play`. Times are nanoseconds since the beginning of the run.
 
-interface Setup { seed?: number; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string }
+interface ScenarioFiles { name: string; text: string; sources?: Record<string, string> }
+interface Setup { seed?: number; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string; scenario?: ScenarioFiles }
 
 interface Action {
   do: string; text?: string; session?: string; node?: string; sql?: string; line?: string; choice?: string; number?: number;
@@ -9,7 +10,7 @@ interface Action {
 interface Run { setup: Setup; actions: [number, Action][] }
 // What a link holds. Without a moment, the run opens when its setup has ended. Older links lack version and fingerprint.
 interface Place { run: Run; at?: number; version?: string; fingerprint?: string; tourStep?: number }
-type Stop = "never" | "event" | "done" | { message: string[] };
+type Stop = "never" | "event" | "line" | "done" | { message: string[] };
 interface Go { do: "go"; run: string; from: number; to: number; stop: Stop; brief: boolean }
 type PlayRequest = Go | { do: "hello" } | { do: "save"; run: string; to: number } | { do: "open"; plan: string };
 interface PlayAnswer { at?: number; reached?: number; failure?: Failure; panic?: string }
@@ -32,11 +33,17 @@ interface Inside {
 interface Message { number: number; from: string; to: string; sent: number; due: number | null; fate: string; bytes: number; says: string[][] }
 interface Quote { path: string; first: number; marked: number; lines: string[] }
 
+// `data` has the name and the rows of each table, key and file.
+interface Walkthrough {
+  line: number | null; has_ended: boolean; answers: { line: number; text: string; is_wrong: boolean }[];
+  mismatch: { line: number; what: string; expected: string; actual: string } | null; failure: Failure | null; data: string[][] | null;
+}
+
 interface Whole {
   cluster: Cluster; log: Log; points: Point[]; events: Happening[]; stories: Story[]; job: Job | null; deeds: Deed[];
   lab: (LabHere & { record: LabRecord | null; stops_time: boolean; trouble: string | null }) | null;
   switches: Record<string, boolean>; violations: { invariant: string; what: string }[];
-  found: { rule: string; quote: Quote } | null; fingerprint: string;
+  found: { rule: string; quote: Quote } | null; fingerprint: string; scenario?: Walkthrough;
 }
 
 interface Moment { at: number; is_over: boolean; fingerprint: string; insides: Inside[]; messages: Message[]; whole?: Whole }
