@@ -11,8 +11,9 @@ mod support;
 
 use cluster::LiveCluster;
 use driver::LiveDriver;
+use plait_control::account::chains_agree;
 use plait_control::context::Context;
-use plait_control::fail::Res;
+use plait_control::fail::{Fail, Res};
 use plait_control::ops::{owner, up};
 use plait_control::ports::ANY_BASE;
 use plait_scenario::{Event, OnMismatch, Runner, Scenario, Service, Step};
@@ -30,6 +31,10 @@ async fn follow(ctx: &Context, scenario: &Scenario, on_mismatch: OnMismatch) -> 
 
     let mut runner = Runner::new(LiveDriver::new(LiveCluster::led_by_n1(ctx, services).await?));
     runner.run(scenario, on_mismatch, &|_, _| {}).await?;
+
+    if chains_agree(&runner.driver.cluster.states().await?.accounts) == Some(false) {
+        return Err(Fail::bug("the nodes have different data", "their hashes differ at the same seqno"));
+    }
     Ok(runner.take_history())
 }
 

@@ -71,7 +71,7 @@ impl Link {
 }
 
 pub struct LiveDriver {
-    cluster: LiveCluster,
+    pub cluster: LiveCluster,
     links: Vec<Rc<Link>>,
     /// Changes with each answer.
     answered: watch::Sender<()>,
