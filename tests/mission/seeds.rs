@@ -1,5 +1,7 @@
 //! A few seeds of the simulator, so that plain `cargo test` runs it too. `./tests/run` searches more of them.
 
+mod scenarios;
+
 use plait_tests::cluster::{binary, run};
 use serde_json::Value;
 use std::process::Command;

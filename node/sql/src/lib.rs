@@ -51,7 +51,7 @@ pub use request::{
     Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
 };
 pub use risks::Risks;
-pub use session::draws::DrawLog;
+pub use session::draws::{DrawLog, Drawn};
 pub use session::named::READ_LOCK;
 pub use session::sending::PIECE_BYTES;
 pub use session::{Context, Progress, RETRIES_MAX, Session};

@@ -4,6 +4,7 @@ mod cluster;
 mod driver;
 
 pub use driver::{Draws, Simulated};
+pub use plait_sql::Drawn;
 
 use crate::game::{Game, Stop};
 use crate::nodes;

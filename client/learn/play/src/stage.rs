@@ -39,6 +39,8 @@ pub struct Stage {
     pub is_ready: bool,
     /// False if no page shows the run, so that `watch` and `messages` can stay empty.
     pub is_watched: bool,
+    /// Number of times that any node has worked.
+    pub time_slices: u64,
     pub deeds: Vec<Deed>,
     /// All actions that have failed, by their times.
     pub failures: BTreeMap<u64, ActionFailure>,
@@ -67,6 +69,7 @@ impl Stage {
             messages: Messages::default(),
             is_ready: false,
             is_watched: true,
+            time_slices: 0,
             deeds: Vec::new(),
             failures: BTreeMap::new(),
             journal: VecDeque::new(),
@@ -106,6 +109,10 @@ impl Stage {
                     if self.faults.iter().flat_map(|fault| &fault.drops).any(|which| which.has(sent)) {
                         self.world.move_frame(sent.frame.number, |_| None);
                     }
+                }
+                Note::Worked(_) => self.time_slices += 1,
+                Note::Output(slot, output) if matches!(*output, Output::Stop(_)) => {
+                    self.watch.endings[slot.at()] = Some("crashed");
                 }
                 Note::Arrived(number) => self.messages.arrived(number),
                 Note::Output(_, output) => match *output {

@@ -123,7 +123,6 @@ impl Watch {
 
     fn output(&mut self, now_ns: u64, slot: Slot, output: &Output) {
         match output {
-            Output::Stop(_) => self.endings[slot.at()] = Some("crashed"),
             Output::Reply { reply, .. } => match reply {
                 Reply::Refused(Refusal::NotPrimary { .. }) | Reply::Store(Err(Error::NotPrimary { .. })) => {
                     self.turned_away[slot.at()][0] += 1

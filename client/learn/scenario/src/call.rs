@@ -64,6 +64,13 @@ pub(crate) fn is_only(text: &str, word: &str) -> bool {
         && tokens.next().is_none()
 }
 
+/// True if a growing text has a quote or a comment that is not closed yet. `lexed` remembers where its last token begins.
+pub(crate) fn ends_inside_quote(text: &str, lexed: &mut usize) -> bool {
+    let Some(last) = Lexer::resume(text.as_bytes(), *lexed).last() else { return false };
+    *lexed = last.start;
+    last.kind == Kind::Unclosed
+}
+
 /// The calls of a step. `QUIT` has none.
 pub(crate) fn parse(service: Service, text: &str) -> Res<Vec<Call>> {
     if is_only(text, "QUIT") {
@@ -89,7 +96,8 @@ pub(crate) fn statements(script: &str) -> Res<Vec<(usize, String)>> {
 
 fn sql(text: &str) -> Res<Vec<Call>> {
     if text.split_whitespace().next().is_some_and(|word| word.eq_ignore_ascii_case("DELIMITER")) {
-        return Ok(statements(text)?.into_iter().map(|(_, statement)| Call::Sql(statement)).collect());
+        return Err(unreadable("a step needs no DELIMITER, because it ends with its last indented line")
+            .next("leave it out, or load the routine from a script: setup> SOURCE FILE"));
     }
 
     // MariaDB would take a comment after the last semicolon for one more statement.

@@ -163,7 +163,8 @@ impl Command {
             ("failover", _) => {
                 Err(unreadable("it takes `cache`, and perhaps a node").next("$ failover cache --to n2"))
             }
-            ("up" | "heal", operands) => {
+            ("up", _) => Err(unreadable("`up` starts all nodes").next("for one of them: $ start NODE")),
+            ("heal", operands) => {
                 Err(unreadable(format!("'{}' has no meaning there", operands.join(" "))).next("leave it out"))
             }
             _ => Err(unknown(verb)),

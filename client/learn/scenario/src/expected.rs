@@ -106,6 +106,10 @@ impl Pattern {
                 wanted.len() == rows.len()
                     && wanted.iter().zip(rows).all(|(cells, row)| row_matches(cells, row))
             }
+            // A bare success of the cache is `OK` or `QUEUED` in its own client.
+            (Pattern::Rows(wanted), Answer::Done(0)) => {
+                ["OK", "QUEUED"].iter().any(|word| *wanted == [[Cell::Exactly(Some(Vec::from(*word)))]])
+            }
             (Pattern::Success(count), Answer::Done(affected) | Answer::Rows { affected, .. }) => {
                 count.is_none_or(|count| count == *affected)
             }

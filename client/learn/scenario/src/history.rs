@@ -99,7 +99,18 @@ impl Event {
                 actual: String::new(),
             }),
             Event::Check { step, node, answer } if !check_passes(step, answer) => {
-                Some(mismatch(format!("the check fails on {node}"), step, &step.expected, "no rows", answer))
+                let rule = if step.expected.is_given() {
+                    ""
+                } else {
+                    "; it must return no row, unless rows stand below it"
+                };
+                Some(mismatch(
+                    format!("the check fails on {node}{rule}"),
+                    step,
+                    &step.expected,
+                    "no rows",
+                    answer,
+                ))
             }
             _ => None,
         }

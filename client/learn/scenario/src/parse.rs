@@ -65,9 +65,9 @@ fn is_indented_answer(line: &str, above: &str, service: Service) -> bool {
     !may_be_sql && Expected::default().add_line(0, line).is_ok()
 }
 
-/// True for the last line of a definition, which people don't indent.
-fn is_closing(line: &str) -> bool {
-    line.starts_with(')') || call::is_only(line, "END")
+/// True for the brackets of a definition, which people don't indent.
+fn is_bracket(line: &str) -> bool {
+    line.starts_with(')') || call::is_only(line, "END") || line.eq_ignore_ascii_case("BEGIN")
 }
 
 impl Step {
@@ -142,12 +142,14 @@ impl<'a> Parser<'a> {
         let (session, service, placement) = read_head(head).map_err(|fail| place.locate(fail))?;
 
         let mut text = first.to_owned();
+        let mut lexed = 0;
         while let Some((number, line)) = self.peek() {
             let content = line.trim();
-            let continues = indent(line) > own_indent
-                && !self.begins_known_item(content)
-                && !is_indented_answer(content, &text, service);
-            if !continues && !is_closing(content) {
+            let is_quoted = service == Service::Sql && call::ends_inside_quote(&text, &mut lexed);
+            let is_text =
+                is_quoted || !self.begins_known_item(content) && !is_indented_answer(content, &text, service);
+            let continues = indent(line) > own_indent && is_text;
+            if !continues && !is_bracket(content) {
                 break;
             }
             text += "\n";
@@ -176,7 +178,12 @@ impl<'a> Parser<'a> {
 
     fn add_answer_line(&self, expected: &mut Expected, number: usize, line: &str) -> Res<()> {
         expected.add_line(number, line).map_err(|why| {
-            let fail = Fail::usage("this line can't be read", why)
+            let fail = Fail::usage("this line can't be read", why);
+            if Command::parse(self.place(number), line).is_ok() {
+                return self.place(number).locate(fail.next(format!("begin a command with `$`: $ {line}")));
+            }
+
+            let fail = fail
                 .next(
                     "write an answer as (1, 'Ada'), no rows, ok, error 1213, waits, unknown or disconnected",
                 )
@@ -221,7 +228,7 @@ impl<'a> Parser<'a> {
 
     fn command(&mut self, place: &Place, text: &str) -> Res<()> {
         let words = command::split(text)?;
-        if words.len() > 1 && words[0] == "up" {
+        if words.len() > 1 && words[0] == "up" && words[1].starts_with('-') {
             return self.settings(place, &words[1..]);
         }
 

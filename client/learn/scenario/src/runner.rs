@@ -7,7 +7,7 @@ use crate::driver::LONGEST_SECONDS;
 use crate::history::check_passes;
 use crate::{
     Action, Answer, Command, ConnectionId, Data, Driver, Event, Expected, Patience, Place, Placement,
-    Scenario, Step,
+    Scenario, Service, Step,
 };
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
@@ -42,10 +42,11 @@ pub struct Runner<D> {
 impl Step {
     /// The error for a step that has had the longest patience.
     pub fn waits_for_ever(&self) -> Fail {
-        let why =
-            format!("this step has no answer after {LONGEST_SECONDS} s, and the run can't go on without one");
+        let why = format!(
+            "this step has no answer after {LONGEST_SECONDS} s, or computes without end, and the run needs its answer"
+        );
         let fail = Fail::usage(format!("{} waits for ever", self.session), why)
-            .next("release its lock or resume its node before the answer is needed")
+            .next("before the answer is needed, release its lock, or resume a paused node with `$ up`")
             .next(format!("give up the step: {}> QUIT", self.session));
         self.place.locate(fail)
     }
@@ -343,7 +344,9 @@ impl<D: Driver> Runner<D> {
 
         let (node, answer) =
             last.ok_or_else(|| refuse("no node serves".into(), "put `$ heal` and `$ up` before it"))?;
-        if !step.expected.is_given() && !matches!(answer, Answer::Rows { .. }) {
+        let is_verdict =
+            matches!(answer, Answer::Rows { .. }) || step.service != Service::Sql && step.expected.is_given();
+        if !is_verdict && !check_passes(step, &answer) {
             return Err(refuse(
                 format!("it gets {}", answer.explained()),
                 "write a query that finds the wrong rows",

@@ -2,7 +2,7 @@
 
 use crate::{Answer, Call, Command, Expected, Service};
 use plait_base::lexer::{Kind, Lexer};
-use plait_words::fail::Fail;
+use plait_words::fail::{Code, Fail};
 use plait_words::slot::Slot;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -16,9 +16,10 @@ pub struct Place {
 }
 
 impl Place {
-    /// Puts the file and the line before an error.
+    /// Puts the file and the line before an error. A node in the wrong state for a line is that line's mistake.
     pub fn locate(&self, fail: Fail) -> Fail {
-        Fail { what: format!("{self}: {}", fail.what), ..fail }
+        let code = if fail.code == Code::WrongState { Code::Usage } else { fail.code };
+        Fail { code, what: format!("{self}: {}", fail.what), ..fail }
     }
 }
 

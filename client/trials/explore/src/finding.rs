@@ -1,6 +1,6 @@
 //! Shows a wrong run as a table with a column for each session, and writes it as a scenario.
 
-use crate::serial::answer_text;
+use crate::difference::answer_text;
 use crate::sessions::Sessions;
 use plait_scenario::{Answer, Command, Event, Expected, Moment, Step};
 use plait_words::text::{quoted, wrap};
@@ -23,7 +23,7 @@ pub enum Cause {
 pub struct Finding {
     pub cause: Cause,
     pub sentence: String,
-    pub(crate) history: Vec<Event>,
+    pub history: Vec<Event>,
 }
 
 fn wrapped(text: &str, width: usize) -> Vec<String> {

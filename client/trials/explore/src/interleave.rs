@@ -165,18 +165,18 @@ impl Interleaving<'_> {
         let planned = self.schedule.order.get(self.turns.len()).copied().map(usize::from);
         let chosen = planned.or(previous).unwrap_or(ready[0]);
 
-        let is_busy = |session: &usize| {
-            *session == chosen
-                || self.sent[*session] > 0 && matches!(self.states[*session], State::Ready | State::Waiting)
-        };
+        let is_own_read =
+            |last: &Turn| last.chosen == Some(chosen as u8) && last.has_succeeded && !last.has_written;
         let turn = Turn {
             chosen: Some(chosen as u8),
             others: ready.iter().filter(|other| **other != chosen).map(|other| *other as u8).collect(),
             continues: previous.is_some(),
-            busy_nodes: (0..self.states.len())
-                .filter(is_busy)
-                .map(|session| self.schedule.nodes[session])
+            waiting_nodes: self
+                .all_in(State::Waiting)
+                .iter()
+                .map(|session| self.schedule.nodes[*session])
                 .collect(),
+            follows_own_read: self.turns.last().is_some_and(is_own_read),
             ..Turn::default()
         };
         (chosen, turn)

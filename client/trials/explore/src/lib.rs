@@ -7,6 +7,8 @@
 //! Invariant: the verdict depends neither on the number of threads nor on their speed, unless the time runs out.
 //! Source: Musuvathi and Qadeer, "Iterative Context Bounding for Systematic Testing of Multithreaded Programs", 2007.
 
+mod ascending;
+mod difference;
 mod finding;
 mod interleave;
 mod outcome;

@@ -116,8 +116,10 @@ pub(crate) struct Turn {
     pub others: Vec<u8>,
     /// True if choosing one of the others is a preemption.
     pub continues: bool,
-    /// The nodes of the sessions that have begun and not ended, with the chosen one.
-    pub busy_nodes: Vec<Slot>,
+    /// The nodes of the sessions that wait for an answer.
+    pub waiting_nodes: Vec<Slot>,
+    /// True if the turn before was the same session's, and has succeeded without a write.
+    pub follows_own_read: bool,
     /// Number of log entries between the step and its answer.
     pub entries: u8,
     pub has_succeeded: bool,
@@ -212,18 +214,32 @@ impl Schedule {
                 faults.extend(moments.iter().map(|moment| PlannedFault { kind, node, moment: *moment }));
             }
         }
-        faults.retain(|fault| !bounds.is_pruned || self.can_matter(fault, turn));
+        faults.retain(|fault| !bounds.is_pruned || self.can_matter(fault, turn, bounds));
         faults
     }
 
-    /// False if the sessions should notice nothing, or the same as with that fault before or after this step.
-    fn can_matter(&self, fault: &PlannedFault, turn: &Turn) -> bool {
+    /// False if the sessions should notice nothing, or the same as in another run.
+    fn can_matter(&self, fault: &PlannedFault, turn: &Turn, bounds: &Bounds) -> bool {
         let hits = |node: Slot| fault.node.is_none_or(|target| target == node);
-        let hits_own_node = turn.chosen.is_some_and(|session| hits(self.nodes[usize::from(session)]));
+        let Some(session) = turn.chosen else { return hits(LEADER) };
+        let hits_own_node = hits(self.nodes[usize::from(session)]);
+
         match fault.moment {
-            None => hits(LEADER) || turn.busy_nodes.iter().copied().any(hits),
             Some(Moment::BeforeReply) => turn.has_written && hits_own_node && fault.kind.ends_process(),
             Some(_) => hits(LEADER) || hits_own_node,
+            // That ends all sessions, so only the writes before it count.
+            None if fault.node.is_none() => false,
+            // Between two steps, no commit is on its way to a disk.
+            None if fault.kind == FaultKind::PowerOff && bounds.faults.contains(&FaultKind::Kill) => false,
+            None => {
+                let is_alone = turn.others.is_empty() && turn.waiting_nodes.is_empty();
+                let ends_session = hits_own_node && fault.kind != FaultKind::Pause;
+                let repeats_last_turn =
+                    turn.follows_own_read && !turn.has_written && (is_alone || ends_session);
+                // The node of another session that could go on fails in that session's turn.
+                let is_felt = hits(LEADER) || hits_own_node || turn.waiting_nodes.iter().copied().any(hits);
+                is_felt && !repeats_last_turn
+            }
         }
     }
 }

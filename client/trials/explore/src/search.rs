@@ -1,10 +1,11 @@
 //! Tries all schedules within the bounds, in batches that the threads share.
 
+use crate::difference::answer_text;
 use crate::finding::{Cause, Finding};
 use crate::interleave;
 use crate::outcome::Outcome;
 use crate::schedule::{Bounds, Schedule};
-use crate::serial::{Comparison, SerialRuns, answer_text};
+use crate::serial::{Comparison, SerialRuns};
 use crate::sessions::Sessions;
 use plait_play::scenario::{Draws, Recording, Simulator};
 use plait_scenario::Event;

@@ -4,9 +4,10 @@
 //! A draw is known by its position. That is part of the session's state, so a statement that runs again overwrites its earlier draws.
 
 use crate::function::Checks;
-use plait_base::Wall;
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// This bounds the memory of an endless loop.
+const DRAWS_MAX: usize = 1 << 20;
 
 /// The numbers of statements and of ids that a session has had.
 #[derive(Debug, Clone, Copy, Default)]
@@ -15,16 +16,18 @@ pub struct DrawPosition {
     ids: u32,
 }
 
-#[derive(Debug, Default)]
-struct Values {
-    times_and_seeds: BTreeMap<u32, (Wall, u64)>,
-    ids: BTreeMap<u32, i64>,
+/// The values that a session has drawn, in their order.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Drawn {
+    /// The time of each statement in microseconds, and its seed.
+    pub statements: Vec<(i64, u64)>,
+    pub ids: Vec<i64>,
 }
 
 /// A handle to the draws of one session. They outlast the session and its node.
 #[derive(Debug, Clone, Default)]
 pub struct DrawLog {
-    values: Arc<Mutex<Values>>,
+    values: Arc<Mutex<Drawn>>,
     is_replayed: bool,
 }
 
@@ -37,27 +40,32 @@ impl PartialEq for DrawLog {
 impl Eq for DrawLog {}
 
 impl DrawLog {
-    /// A handle that gives out the recorded values. After their end, the session keeps its own.
-    pub fn replayed(&self) -> DrawLog {
-        DrawLog { values: Arc::clone(&self.values), is_replayed: true }
+    /// A log that gives out these values. After their end, the session keeps its own.
+    pub fn replaying(values: Drawn) -> DrawLog {
+        DrawLog { values: Arc::new(Mutex::new(values)), is_replayed: true }
     }
 
-    fn values(&self) -> MutexGuard<'_, Values> {
+    pub fn values(&self) -> MutexGuard<'_, Drawn> {
         self.values.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn exchange<T: Copy>(&self, values: &mut BTreeMap<u32, T>, position: &mut u32, own: T) -> T {
+    fn exchange<T: Copy>(&self, values: &mut Vec<T>, position: &mut u32, own: T) -> T {
+        let at = *position as usize;
         *position += 1;
-        if !self.is_replayed {
-            values.insert(*position, own);
+
+        match values.get_mut(at) {
+            Some(recorded) if self.is_replayed => return *recorded,
+            Some(recorded) => *recorded = own,
+            None if at < DRAWS_MAX => values.push(own),
+            None => {}
         }
-        values.get(position).copied().unwrap_or(own)
+        own
     }
 
     pub(crate) fn statement(&self, position: &mut DrawPosition, checks: &mut Checks) {
-        let own = (checks.now, checks.seed);
-        (checks.now, checks.seed) =
-            self.exchange(&mut self.values().times_and_seeds, &mut position.statements, own);
+        let own = (checks.now.0, checks.seed);
+        (checks.now.0, checks.seed) =
+            self.exchange(&mut self.values().statements, &mut position.statements, own);
     }
 
     pub(crate) fn id(&self, position: &mut DrawPosition, own: i64) -> i64 {

@@ -17,6 +17,11 @@ pub async fn act(hand: &Hand, action: &Action) -> Res<()> {
         Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "running" => {
             return Ok(());
         }
+        Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "crashed" => {
+            // The world itself starts a node that has stopped because of its disk.
+            hand.until_true(REACTION_NS_MAX, |stage| is_awake(stage, command::slot(*node))).await;
+            return Ok(());
+        }
         Action::Start(node) => Command::Start(command::slot(*node)),
         Action::Heal(id) => Command::Heal(id.clone()),
         Action::Failover(node) => Command::Lead(command::slot(*node)),

@@ -8,7 +8,7 @@ use plait_base::{Outcome, Slot};
 use plait_replica::Request;
 use plait_replica::cache::Pipeline;
 use plait_scenario::{Action, Answer, Call, ConnectionId, Driver, Moment, Patience, Service};
-use plait_sql::{Client, DrawLog, StepResult, Value};
+use plait_sql::{Client, Collation, DrawLog, Drawn, StepResult, Value};
 use plait_words::fail::{Code, Fail, Res};
 use plait_words::fault::Fault;
 use plait_words::slot::Slot as Node;
@@ -22,6 +22,10 @@ const QUIET_NS: u64 = 15 * MS;
 /// Time in which a node releases the locks of a closed connection.
 const RELEASE_NS: u64 = 4 * MS;
 const MOMENT_NS_MAX: u64 = 60 * SECOND;
+/// With this many time slices in a second and no commit, a statement has computed all the time: for about ten million rows.
+const ENDLESS_SLICES: u64 = 10_000;
+/// The default collation of a cluster that `plait up` makes.
+const COLLATION: &str = "utf8mb4_general_ci";
 
 /// For each SQL connection of each session, its `CONNECTION_ID()` and the other values that it has drawn.
 #[derive(Default)]
@@ -30,7 +34,20 @@ pub struct Draws(BTreeMap<(String, usize), (u32, DrawLog)>);
 impl Draws {
     /// The draws for another run, which then gets the same values.
     pub fn replayed(&self) -> Draws {
-        Draws(self.0.iter().map(|(key, (id, log))| (key.clone(), (*id, log.replayed()))).collect())
+        let replay = |log: &DrawLog| DrawLog::replaying(log.values().clone());
+        Draws(self.0.iter().map(|(key, (id, log))| (key.clone(), (*id, replay(log)))).collect())
+    }
+
+    /// The values of a session's connections.
+    pub fn of_session(&self, name: &str) -> Vec<((String, usize), Drawn)> {
+        let own = self.0.iter().filter(|((session, _), _)| session == name);
+        own.map(|(key, (_, log))| (key.clone(), log.values().clone())).collect()
+    }
+
+    /// The draws for a run on n1 whose connections get these values.
+    pub fn dictating(values: impl Iterator<Item = ((String, usize), Drawn)>) -> Draws {
+        let numbered = values.zip((1..).step_by(3));
+        Draws(numbered.map(|((key, drawn), id)| (key, (id, DrawLog::replaying(drawn)))).collect())
     }
 }
 
@@ -196,7 +213,14 @@ impl Simulated {
         let (id, log) = entry.or_insert_with(|| (new_id, DrawLog::default()));
 
         let database = Some(DATABASE.to_owned());
-        Box::new(Client { connection: *id, draws: Some(log.clone()), database, ..Client::default() })
+        let collation = Collation::named(COLLATION).expect("it exists");
+        Box::new(Client {
+            connection: *id,
+            draws: Some(log.clone()),
+            database,
+            collation,
+            ..Client::default()
+        })
     }
 
     /// Ends the connections to the cache that their nodes no longer relay.
@@ -279,14 +303,20 @@ impl Driver for Simulated {
 
     async fn wait(&mut self, connections: &[ConnectionId], patience: Patience) {
         let is_answered = |_: &Stage| connections.iter().any(|id| self.links[id.0].has_answer());
-        if let Patience::UpTo(span) = patience {
-            self.hand.until_true(span.as_nanos() as u64, is_answered).await;
-            return;
-        }
+        let (round_ns, rounds) = match patience {
+            Patience::Brief => (QUIET_NS, MOMENT_NS_MAX / QUIET_NS),
+            Patience::UpTo(span) => (SECOND, span.as_secs()),
+        };
 
-        for _ in 0..MOMENT_NS_MAX / QUIET_NS {
+        for _ in 0..rounds {
             let index = self.last_index();
-            if self.hand.until_true(QUIET_NS, is_answered).await || self.last_index() == index {
+            let slices = self.hand.look().time_slices;
+            if self.hand.until_true(round_ns, is_answered).await {
+                return;
+            }
+
+            let is_endless = self.hand.look().time_slices - slices > ENDLESS_SLICES;
+            if self.last_index() == index && (patience == Patience::Brief || is_endless) {
                 return;
             }
         }

@@ -1,0 +1,113 @@
+//! Scenarios that run in the order of their lines.
+
+use crate::{examples, parse, repository, run};
+use plait_scenario::OnMismatch;
+use plait_words::fail::Code;
+use plait_words::fault::WORDS;
+
+const TABLE: &str = "setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0)\n";
+
+#[track_caller]
+fn passes(text: &str) {
+    assert_eq!(run(text, OnMismatch::Stop).map(|run| run.mismatch), Ok(None), "{text}");
+}
+
+#[test]
+fn each_example_passes() {
+    for (_, text) in examples("") {
+        passes(&text);
+    }
+}
+
+#[test]
+fn the_scenarios_of_the_guide_pass() {
+    let guide = std::fs::read_to_string(repository().join("docs/guides/scenarios.md")).unwrap();
+    let blocks = guide.split("```").filter_map(|block| block.strip_prefix("text\n"));
+    let scenarios: Vec<&str> = blocks.filter(|block| block.contains("setup")).collect();
+
+    assert_eq!(scenarios.len(), 4);
+    scenarios.into_iter().for_each(passes);
+}
+
+#[test]
+fn the_majority_serves_after_each_fault_of_each_role() {
+    for fault in WORDS {
+        for role in ["leader", "follower"] {
+            // Only writes show that a disk is slow. The leader then hands over, and ends its connections to the cache.
+            let count = if (fault, role) == ("slow-disk", "leader") { "(1) or unknown" } else { "(1)" };
+            passes(&format!(
+                "{TABLE}$ {fault} {role}\na@n3> UPDATE t SET v = 1\nok 1\na:cache> INCR k\n{count}\na:files> write var/f x\nok\n\
+                 $ heal\n$ up\ncheck@n1> SELECT v FROM t\n(1)\ncheck:files@n2> cat var/f\n(x)"
+            ));
+        }
+    }
+}
+
+#[test]
+fn a_kill_inside_a_step_leaves_its_outcome_unknown_in_each_service() {
+    for (service, write, read, before) in [
+        ("sql", "UPDATE t SET v = 1", "SELECT v FROM t", "(0)"),
+        ("cache", "INCR k", "GET k", "(NULL)"),
+        ("files", "write var/f 1", "cat var/f", "error ENOENT"),
+    ] {
+        for (moment, after) in [("--before-commit", before), ("--before-reply", "(1)")] {
+            for node in ["n1", "n2"] {
+                passes(&format!(
+                    "{TABLE}$ kill {node} {moment}\na:{service}@{node}> {write}\nunknown\n$ up\ncheck:{service}> {read}\n{after}"
+                ));
+            }
+        }
+    }
+}
+
+#[test]
+fn a_wrong_answer_fails_at_its_line() {
+    for (lines, line, actual) in [
+        ("a> SELECT v FROM t\n(1)", 2, "(0)"),
+        ("a> SELECT v FROM t\nwaits", 2, "(0)"),
+        ("a> SELECT v FROM nothing", 2, "error 1146"),
+        ("a> DO 1\na: ok", 3, ""),
+        ("check> SELECT v FROM t", 2, "(0)"),
+        ("a> BEGIN; DELETE FROM t\n$ restart n1\na@n1> COMMIT", 4, "disconnected"),
+        ("a> BEGIN; INSERT INTO t VALUES (2, 0)\nb> INSERT INTO t VALUES (2, 0)\na> COMMIT", 3, "error 1062"),
+        ("a> BEGIN; DELETE FROM t\nb> DELETE FROM t\nwaits", 3, "error 1205"),
+    ] {
+        let mismatch = run(&format!("{TABLE}{lines}"), OnMismatch::Stop).expect(lines).mismatch.expect(lines);
+        assert!(mismatch.place.line == line && mismatch.actual.starts_with(actual), "{lines}: {mismatch:?}");
+    }
+}
+
+#[test]
+fn a_line_that_cannot_be_run_is_bad_input() {
+    for (lines, start) in [
+        ("setup> INSERT INTO t VALUES (1, 0)\na> DO 1", "2: the set-up fails"),
+        ("setup> BEGIN; DELETE FROM t\na> DO 1", "2: the set-up ends inside a transaction"),
+        ("$ up --set limits.lease=1s\na> DO 1", "2: the simulator can't set"),
+        ("a:cache> BLPOP queue 0", "2: a waits for ever"),
+        ("$ kill n2\n$ kill n2\na> DO 1", "3: nothing is done to n2"),
+        ("$ kill all\n$ kill leader\na> DO 1", "3: no node leads"),
+        ("$ kill n1 --in-commit\na> DO 1", "2: this fault can't be made"),
+        ("a@n1> BEGIN; DELETE FROM t\na@n2> COMMIT", "3: a can't move"),
+        ("$ kill n1 n2\ncheck> SELECT v FROM t", "3: this check can't be made"),
+        ("check> DELETE FROM t", "2: this check can't be made"),
+        ("check> SELECT v FROM nothing\n(1)", "2: this check can't be made"),
+    ] {
+        let fail = run(&format!("{TABLE}{lines}"), OnMismatch::Stop).err().expect(lines);
+        assert!(
+            fail.what.starts_with(&format!("s.plait:{start}")) && fail.code == Code::Usage,
+            "{lines}: {fail:?}"
+        );
+    }
+}
+
+#[test]
+fn an_update_changes_only_wrong_and_missing_answers() {
+    let update = |text: &str| parse(text).updated(&run(text, OnMismatch::Continue).unwrap().history);
+    let old = "a> BEGIN; SELECT * FROM t FOR UPDATE\n(*, 0)  # any id\nb> SELECT v\n  FROM t FOR UPDATE\n\n\
+               a> UPDATE t SET v = 5\n# why\nerror 1213\na: ok\na> COMMIT\ncheck> SELECT v FROM t\n(7)\n";
+    let new = "a> BEGIN; SELECT * FROM t FOR UPDATE\n(*, 0)  # any id\nb> SELECT v\n  FROM t FOR UPDATE\nwaits\n\n\
+               a> UPDATE t SET v = 5\n# why\nok 1\na> COMMIT\nb: (5)\ncheck> SELECT v FROM t\n(7)\n";
+
+    assert_eq!(update(&format!("{TABLE}{old}")), format!("{TABLE}{new}"));
+    assert_eq!(update(&format!("{TABLE}{new}")), format!("{TABLE}{new}"));
+}
