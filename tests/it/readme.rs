@@ -200,6 +200,11 @@ fn a_failure_replays_from_its_seed() {
 }
 
 #[test]
+fn a_scenario_is_explored() {
+    follow("readme-scenario", "README.md", "Run your own transactions under faults");
+}
+
+#[test]
 fn the_path_of_a_sweep() {
     if plait_tests::need::program("mariadb") {
         follow("readme-7", "README.md", "Find a bug in your checkout");

@@ -210,6 +210,7 @@ fn check_story(story: &Story) {
     let work = cluster.home.join("shop");
     std::fs::create_dir(&work).expect("a directory");
     std::fs::write(cluster.home.join("note.txt"), "a note").expect("a file");
+    std::fs::write(cluster.home.join("s.plait"), "a> DO 1\ncheck> SELECT 1").expect("a file");
 
     let mut surface = Surface::new();
     for command in story.commands() {
