@@ -14,9 +14,9 @@ const THREE_SERVICES: &str = r"
 setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0), (2, 1)
 ada@n1> UPDATE t SET v = 1; DELETE FROM t WHERE id = 2
 ok 2
-ada> SELECT 1.50, NULL, X'ff'; DO 1; SELECT 'é'
+ada> SELECT 1.50, NULL, X'ff'; DO 1; SELECT 'é', 'a' = 'A'
 (1.50, NULL, '\xff')
-('é')
+('é', 1)
 ada> SELECT 1; DO 1; SELECT * FROM missing
 error 1146
 
@@ -33,7 +33,7 @@ error ENOENT
 
 ben:cache@n2> INCR visits
 (1)
-ada> BEGIN; UPDATE t SET v = 2 WHERE id = 1
+ada> BEGIN; SELECT v FROM t WHERE id = 1 FOR UPDATE; UPDATE t SET v = 2 WHERE id = 1
 ben> BEGIN; SELECT v FROM t WHERE id = 1 FOR UPDATE
 waits
 ada> QUIT
