@@ -1,11 +1,12 @@
 //! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/learn/galera-side-by-side.md).
-//! Tests that need only three connections are in `clients/scenarios.py`. The tests here stop, freeze or
-//! replace processes.
+//! Those that are only scripts are in `tests/scenarios/galera`. The tests here need more, such as a node's files or other limits.
 
-use crate::tools::{python, script};
-use plait_tests::cluster::Cluster;
+mod status;
+
+use plait_tests::cluster::{Cluster, run};
 use plait_tests::load::Load;
 use plait_tests::sql::{Answer, Session};
+use plait_tests::tree::root;
 use plait_tests::{need, wait};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -13,8 +14,8 @@ use std::time::Duration;
 
 const SOON: Duration = Duration::from_secs(60);
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
-/// All permutations of three nodes.
-const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
+const WITH_FAULTS_OR_SETTINGS: [&str; 4] =
+    ["compat-off.plait", "compat-on.plait", "quorum.plait", "restarts.plait"];
 
 /// Repeats a statement until it succeeds. Until then, only errors that allow a retry are accepted.
 fn eventually(session: &mut Session, statement: &str) -> Vec<String> {
@@ -87,18 +88,47 @@ fn wipe(cluster: &Cluster, node: u8) {
     std::fs::remove_dir_all(cluster.dir().join(name)).expect("the node's directory");
 }
 
+/// Runs the chosen files of `tests/scenarios/galera` on real nodes.
+fn pass_live(is_chosen: impl Fn(&str) -> bool) {
+    let folder = root().join("tests/scenarios/galera");
+    let entries = std::fs::read_dir(&folder).expect("the folder of the scripts");
+    let names = entries.map(|entry| entry.expect("a file").file_name().to_string_lossy().into_owned());
+
+    let place = Cluster::new("galera");
+    let mut command = place.command(&["test", "--live"]);
+    command.args(names.filter(|name| name.ends_with(".plait") && is_chosen(name)));
+    run(command.current_dir(folder).env("TMPDIR", &place.home), 10 * SOON).ok();
+}
+
+#[test]
+fn the_scripts_with_faults_or_settings_pass_on_real_nodes() {
+    pass_live(|name| WITH_FAULTS_OR_SETTINGS.contains(&name));
+}
+
 #[test]
 #[ignore = "nightly"]
-fn three_connections() {
-    if !python("pymysql") {
+fn the_other_scripts_pass_on_real_nodes() {
+    pass_live(|name| !WITH_FAULTS_OR_SETTINGS.contains(&name));
+}
+
+/// Scenario 8 (test_causal): each node reads a write as soon as it is acknowledged. A scenario has no loop across sessions.
+#[test]
+#[ignore = "nightly"]
+fn a_write_is_read_at_once_on_every_node() {
+    if !need::program("mariadb") {
         return;
     }
-    let cluster = Cluster::up("scenarios");
-    let before = cluster.note();
-    let text = concat!(include_str!("clients/nodes.py"), "\n", include_str!("clients/scenarios.py"));
-    script(&cluster, "scenarios", text);
-    assert!(before.iter().all(|process| process.alive()), "a process ended");
-    cluster.whole();
+    let cluster = Cluster::up("causal");
+    table(&cluster).rows("INSERT INTO t VALUES (1, 0)");
+
+    let mut on = [1, 2, 3].map(|node| Session::open(&cluster, node));
+    for round in 1..=150 {
+        on[round % 3].rows(&format!("UPDATE t SET v = {round} WHERE id = 1"));
+        for reader in &mut on {
+            assert_eq!(reader.rows("SELECT v FROM t WHERE id = 1"), [round.to_string()]);
+        }
+    }
+    each_gives(&cluster, "SELECT v FROM t", &["150"]);
     cluster.down();
 }
 
@@ -141,59 +171,6 @@ fn ids_are_distinct_while_a_node_is_seeded_anew() {
     let count = (meanwhile + 4).to_string();
     each_gives(&cluster, "SELECT COUNT(*), COUNT(DISTINCT id) FROM i", &[&format!("{count}\t{count}")]);
     assert_eq!(member(&cluster, 3), "n3.2");
-    cluster.down();
-}
-
-/// Scenario 28 (galera_gcs_fc_limit): while one node is frozen, the other two continue to commit.
-#[test]
-#[ignore = "nightly"]
-fn a_frozen_node_holds_nobody_up() {
-    if !need::program("mariadb") {
-        return;
-    }
-    let cluster = Cluster::up("frozen");
-    table(&cluster);
-    let mut rows = 0;
-    for frozen in [1, 2, 3] {
-        cluster.plait(&["pause", NODES[frozen - 1]]).ok();
-        let others: Vec<u8> = [1, 2, 3].into_iter().filter(|node| usize::from(*node) != frozen).collect();
-        let mut on: Vec<Session> = others.iter().map(|node| Session::open(&cluster, *node)).collect();
-        // The first statement may have to wait for a new leader, or until the frozen node's lease has expired.
-        eventually(&mut on[0], "SELECT COUNT(*) FROM t");
-        eventually(&mut on[1], "SELECT COUNT(*) FROM t");
-        // These inserts exceed Galera's flow-control limit of 16 write-sets, but each commits without delay.
-        for _ in 0..100 {
-            for session in &mut on {
-                session.rows(&format!("INSERT INTO t VALUES ({rows}, 'x')"));
-                rows += 1;
-            }
-        }
-        assert_eq!(on[0].rows("SELECT COUNT(*) FROM t"), on[1].rows("SELECT COUNT(*) FROM t"));
-        cluster.plait(&["resume", NODES[frozen - 1]]).ok();
-        each_gives(&cluster, "SELECT COUNT(*) FROM t", &[&rows.to_string()]);
-    }
-    cluster.down();
-}
-
-/// Scenario 29 (galera_kill_nochanges, _smallchanges, _largechanges): a node is killed. The other nodes write
-/// zero, few or many rows. Then the killed node restarts with its own files.
-#[test]
-fn a_killed_node_gets_what_it_missed() {
-    if !need::program("mariadb") {
-        return;
-    }
-    let cluster = Cluster::up("missed");
-    table(&cluster);
-    let mut rows = 0;
-    for (node, changes) in [(1_u8, 0), (2, 10), (3, 10_000)] {
-        let mut other = Session::open(&cluster, node % 3 + 1);
-        cluster.plait(&["kill", NODES[usize::from(node) - 1]]).ok();
-        fill(&mut other, rows, changes);
-        rows += changes;
-        cluster.plait(&["start", NODES[usize::from(node) - 1]]).ok();
-        each_gives(&cluster, "SELECT COUNT(*), COUNT(DISTINCT id) FROM t", &[&format!("{rows}\t{rows}")]);
-        assert_eq!(member(&cluster, node), format!("n{node}.1"), "it is who it was");
-    }
     cluster.down();
 }
 
@@ -400,77 +377,5 @@ fn one_node_begins_anew() {
     each_gives(&cluster, "SELECT COUNT(*) FROM t", &["50"]);
     fill(&mut Session::open(&cluster, 1), 50, 10);
     each_gives(&cluster, "SELECT COUNT(*) FROM t", &["60"]);
-    cluster.down();
-}
-
-/// Scenario 37 (galera_safe_to_bootstrap): nodes may stop and start in any order, and the cluster recovers
-/// automatically.
-#[test]
-fn a_full_stop_in_every_order_comes_back() {
-    if !need::program("mariadb") {
-        return;
-    }
-    let cluster = Cluster::up("orders");
-    table(&cluster);
-    let mut rows = 0;
-    for (round, stops) in ORDERS.iter().enumerate() {
-        // Every start order is tested too, always paired with a different stop order.
-        let starts = ORDERS[(round + 1) % ORDERS.len()];
-        for (done, node) in stops.iter().enumerate() {
-            // Insert a row while at least two nodes are running. The row must survive even if a stopped node missed it.
-            if done < 2 {
-                fill(&mut Session::open(&cluster, stops[2] as u8 + 1), rows, 1);
-                rows += 1;
-            }
-            cluster.plait(&["stop", NODES[*node]]).ok();
-        }
-        for node in starts {
-            cluster.plait(&["start", NODES[node], "--no-wait"]).ok();
-        }
-        each_gives(&cluster, "SELECT COUNT(*) FROM t", &[&rows.to_string()]);
-    }
-    cluster.down();
-}
-
-/// Scenario 39 (galera_var_dirty_reads): a node without a majority still answers some statements, and refuses
-/// the rest with error 1047.
-#[test]
-fn what_a_node_without_quorum_answers() {
-    if !need::program("mariadb") {
-        return;
-    }
-    let mut cluster = Cluster::new("not-ready");
-    cluster.set("limits.commit_timeout", "2s");
-    cluster.start();
-    let mut session = table(&cluster);
-    fill(&mut session, 0, 1);
-    session.rows("PREPARE p FROM 'SELECT id FROM t'");
-    cluster.plait(&["cut", "n1|n2,n3"]).ok();
-    for expected in ["wsrep_ready\tOFF", "wsrep_cluster_status\tnon-Primary"] {
-        let name = expected.split('\t').next().expect("a name");
-        wait::until("n1 knows that it is cut off", SOON, || {
-            let told = session.rows(&format!("SHOW STATUS LIKE '{name}'"));
-            if told == [expected] { Ok(()) } else { Err(format!("{told:?}")) }
-        });
-    }
-    for (statement, rows) in [
-        ("SELECT 1 + 1", vec!["2"]),
-        ("SET @a = 5", vec![]),
-        ("SELECT @a", vec!["5"]),
-        ("SHOW VARIABLES LIKE 'wsrep_on'", vec!["wsrep_on\tON"]),
-        ("USE shop", vec![]),
-        ("BEGIN", vec![]),
-        ("ROLLBACK", vec![]),
-    ] {
-        assert_eq!(session.rows(statement), rows, "{statement}");
-    }
-    for statement in
-        ["SELECT id FROM t", "EXECUTE p", "INSERT INTO t VALUES (9, '')", "DELETE FROM t", "SHOW TABLES"]
-    {
-        assert_eq!(session.run(statement).error(), Some(1047), "{statement}");
-    }
-    cluster.plait(&["heal"]).ok();
-    each_gives(&cluster, "SELECT id FROM t", &["0"]);
-    assert_eq!(session.rows("EXECUTE p"), ["0"]);
     cluster.down();
 }

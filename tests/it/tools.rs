@@ -170,20 +170,3 @@ fn the_host_of_an_account_is_that_of_the_client_behind_the_proxy() {
     script(&cluster, "older nodes", &format!("import pymysql\n{login}\nprint('all is well')"));
     cluster.down();
 }
-
-/// With `galera_compat` the anomalies of Galera appear. Without it they do not.
-#[test]
-fn galeras_anomalies_appear_when_they_are_asked_for() {
-    if !python("pymysql") {
-        return;
-    }
-    for compat in ["off", "on"] {
-        let mut cluster = Cluster::new("compat");
-        cluster.set("galera_compat", compat);
-        // The script's second FOR UPDATE must not wait. `galera_compat` has to see to that by itself.
-        cluster.set("limits.row_queues", compat);
-        cluster.start();
-        script(&cluster, "galera_compat", include_str!("clients/galera_compat.py"));
-        cluster.down();
-    }
-}

@@ -74,5 +74,5 @@ fn a_fault_during_the_set_up_waits_for_its_end() {
     let mut learner = open("ada> DO SLEEP(1)");
     learner.go(0, json!("never"));
     assert_eq!(learner.command("kill n1")["done"], "n1 is killed");
-    assert_eq!(learner.pass(SECOND)["scenario"]["mismatch"]["actual"], "unknown");
+    assert_eq!(learner.pass(SECOND)["scenario"]["mismatch"]["line"], 1);
 }
