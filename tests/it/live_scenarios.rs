@@ -40,6 +40,15 @@ ada> QUIT
 ben: (1)
 ben> COMMIT
 
+$ cut n3
+cy@n3> SELECT 1
+error 1047
+cy:files> ls
+error EIO
+$ heal
+cy> SELECT 'a' = 'A'
+(1)
+
 ada:files> ls var/d
 $ kill leader --before-reply
 ada> UPDATE t SET v = 3

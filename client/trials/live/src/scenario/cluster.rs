@@ -1,12 +1,14 @@
 //! Makes a scenario's faults on real processes, and waits for the cluster's reaction.
 
 use plait_control::account::{self, Account, statuses};
-use plait_control::cluster::timing_scale;
+use plait_control::cluster::{Login, timing_scale};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::faults::{self, Way};
 use plait_control::health::{Probe, States};
+use plait_control::mysql;
 use plait_control::ops::{failover, fault, node};
+use plait_control::ports::local;
 use plait_control::real::health::Report;
 use plait_control::service::{Services, SqlSession};
 use plait_control::slot::Slot;
@@ -18,6 +20,8 @@ use std::time::Duration;
 /// Some faults, such as a link that is cut in one direction, let the cluster never come to rest.
 const STATUS_MAX: Duration = Duration::from_secs(2);
 const REACTION_MAX: Duration = Duration::from_secs(10);
+/// A node without a leader refuses logins within this time, at a timing scale of 1.
+const REFUSAL_MAX: Duration = Duration::from_secs(2);
 /// Galera and Sentinel get this time besides. They keep their own time-outs at any timing scale.
 const REAL_REACTION_MAX: Duration = Duration::from_secs(80);
 /// Galera answers this only after the node has applied all that any node has acknowledged.
@@ -170,6 +174,18 @@ impl LiveCluster {
             })
     }
 
+    /// A node without a leader first hopes for an election, and its status does not show when it gives up. A login does.
+    async fn await_refusals(&self, states: &States) -> Res<()> {
+        let login = Login::told(&self.ctx.place)?;
+        let patience = REFUSAL_MAX * self.scale;
+        for account in states.accounts.iter().filter(|it| it.answered() && !it.serves()) {
+            let address = local(states.cluster.block().sql(account.slot));
+            let refuses = async || Ok(mysql::ping(address, &login, patience).await.is_err());
+            self.ctx.until_true(patience, refuses).await?;
+        }
+        Ok(())
+    }
+
     pub async fn settle(&mut self) -> Res<States> {
         let reaction = self.wait_until(&|states| self.has_reacted(states)).await?;
         self.is_at_rest = reaction.is_ok();
@@ -186,6 +202,9 @@ impl LiveCluster {
             );
         }
 
+        if states.report(Service::Sql).is_none() {
+            self.await_refusals(&states).await?;
+        }
         self.main = self.leader_in(&states).unwrap_or(self.main);
         Ok(states)
     }
