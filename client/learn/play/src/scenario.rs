@@ -2,6 +2,7 @@
 
 mod cluster;
 mod driver;
+mod link;
 
 pub use driver::{Draws, Simulated};
 pub use plait_sql::Drawn;

@@ -29,10 +29,13 @@ fn expects_late_answer(name: &str, later: &[Item]) -> bool {
     later.iter().find_map(decide).unwrap_or(false)
 }
 
-/// True if the first of these items can't begin while the session waits.
-fn needs_answer(name: &str, later: &[Item]) -> bool {
+/// True if the first of these items can't begin while this step waits.
+fn needs_answer(waiting: &Step, later: &[Item]) -> bool {
+    let name = waiting.session.as_str();
     match later.first() {
         Some(Item::Steps { steps, .. }) => steps.iter().any(|step| step.session == name && step.is_sent()),
+        // The step may only be slow, and the check would then miss its writes.
+        Some(Item::Check(_)) if !waiting.expected.is_given() => true,
         _ => later.iter().all(|item| matches!(item, Item::Check(_) | Item::SerialCheck(_))),
     }
 }
@@ -89,7 +92,7 @@ impl<D: Driver> Runner<D> {
     async fn unwritten_late_answers(&mut self, done: &Item, later: &[Item]) -> Res<()> {
         for (step, has_arrived) in self.pending() {
             let name = &step.session;
-            if !expects_late_answer(name, later) && (has_arrived || needs_answer(name, later)) {
+            if !expects_late_answer(name, later) && (has_arrived || needs_answer(&step, later)) {
                 self.late_answer(name, Expected::after(done.last_line())).await?;
             }
         }

@@ -128,7 +128,11 @@ impl Finding {
         relocate: &dyn Fn(&str) -> String,
     ) -> String {
         let scenario = &sessions.scenario;
-        let mut lines = vec![format!("{} {}", Finding::HEADING, scenario.name.escape_debug())];
+        let mut lines = vec![format!(
+            "{} {}, to whose lines this refers:",
+            Finding::HEADING,
+            scenario.name.escape_debug()
+        )];
         lines.extend(wrapped(&self.sentence, TABLE_CHARS).iter().map(|line| format!("# {line}")));
 
         for setting in scenario.settings.iter().map(|(_, setting)| setting).chain(overrides) {

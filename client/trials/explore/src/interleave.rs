@@ -5,8 +5,9 @@
 use crate::schedule::{Disturbance, ENTRIES_MAX, FaultKind, PlannedFault, Schedule, Turn};
 use crate::sessions::Sessions;
 use plait_play::scenario::Simulated;
-use plait_scenario::{Answer, Command, Event, Expected, Patience, Placement, Runner, Service, Step};
+use plait_scenario::{Answer, Command, Driver, Event, Expected, Patience, Placement, Runner, Service, Step};
 use plait_words::fail::{Fail, Res};
+use plait_words::slot::Slot;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -249,6 +250,9 @@ impl Interleaving<'_> {
         self.fault().await?;
         self.turns.push(Turn::default());
         self.heal().await?;
+        if self.runner.driver.serving().await.len() < Slot::ALL.len() {
+            return Err(Fail::bug("a node does not recover from a fault", format!("{:?}", self.schedule)));
+        }
 
         for check in scenario.checks() {
             self.runner.check(check).await?;

@@ -59,6 +59,13 @@ pub fn has_reacted(stage: &Stage) -> bool {
     })
 }
 
+/// True once a new cluster has agreed on the versions of this build. Until then it follows older rules.
+pub fn has_newest_rules(stage: &Stage) -> bool {
+    let has_agreed =
+        |slot| stage.status(slot).is_some_and(|it| !it.is_agreeing && it.versions[0] == it.versions[1]);
+    Slot::ALL.into_iter().all(has_agreed)
+}
+
 /// True if the nodes that serve have applied the same entries.
 pub fn is_level(stage: &Stage) -> bool {
     let serving = Slot::ALL.into_iter().filter(|slot| stage.serves(*slot));

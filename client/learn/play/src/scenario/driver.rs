@@ -1,18 +1,17 @@
 //! The driver of the simulated cluster. Each step is a task on one of the playground's connections.
 
 use super::cluster;
-use crate::clients::{Connection, DATABASE, WAY_NS};
+use super::link::Link;
+use crate::clients::{DATABASE, WAY_NS};
 use crate::stage::{Hand, Stage};
-use crate::{MS, SECOND, command, files, nodes};
-use plait_base::{Outcome, Slot};
-use plait_replica::Request;
-use plait_replica::cache::Pipeline;
+use crate::{MS, SECOND, command, nodes};
+use plait_base::Slot;
 use plait_scenario::{Action, Answer, Call, ConnectionId, Driver, Moment, Patience, Service};
-use plait_sql::{Client, Collation, DrawLog, Drawn, StepResult, Value};
-use plait_words::fail::{Code, Fail, Res};
+use plait_sql::{Client, Collation, DrawLog, Drawn};
+use plait_words::fail::Res;
 use plait_words::fault::Fault;
 use plait_words::slot::Slot as Node;
-use std::cell::{Cell, RefCell};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -22,10 +21,12 @@ const QUIET_NS: u64 = 15 * MS;
 /// Time in which a node releases the locks of a closed connection.
 const RELEASE_NS: u64 = 4 * MS;
 const MOMENT_NS_MAX: u64 = 60 * SECOND;
-/// With this many time slices in a second and no commit, a statement has computed all the time: for about ten million rows.
-const ENDLESS_SLICES: u64 = 10_000;
 /// The default collation of a cluster that `plait up` makes.
 const COLLATION: &str = "utf8mb4_general_ci";
+const ROUND_NS: u64 = 100 * MS;
+/// With this many time slices for each log entry of a round, a request has only computed, for about a million rows.
+const ENDLESS_SLICES: u64 = 500;
+const USER: &str = "plait";
 
 /// For each SQL connection of each session, its `CONNECTION_ID()` and the other values that it has drawn.
 #[derive(Default)]
@@ -51,127 +52,6 @@ impl Draws {
     }
 }
 
-/// The client's end of a connection, which the driver shares with the task of a step.
-struct Link {
-    session: String,
-    service: Service,
-    node: Slot,
-    /// The process that the node had when the connection was made.
-    life: Option<u32>,
-    client: Cell<Option<Box<Client>>>,
-    connection: Cell<Option<Connection>>,
-    is_closed: Cell<bool>,
-    has_sent: Cell<bool>,
-    is_in_transaction: Cell<bool>,
-    has_committed: Cell<bool>,
-    answer: RefCell<Option<Answer>>,
-}
-
-fn sql_result(result: &StepResult) -> Answer {
-    let cell = |value: &Value| match value {
-        Value::Null => None,
-        Value::Bytes(bytes) => Some(bytes.to_vec()),
-        other => Some(other.to_string().into_bytes()),
-    };
-    match result {
-        StepResult::Done(done) => Answer::Done(done.affected),
-        StepResult::Rows(rows) => {
-            Answer::rows(rows.rows.values().iter().map(|row| row.iter().map(cell).collect()).collect())
-        }
-    }
-}
-
-impl Link {
-    /// A node ends its connections to the cache when it no longer has the same primary.
-    fn is_open(&self, stage: &Stage) -> bool {
-        let Some(connection) = self.connection.get() else { return false };
-        let primary = stage.world.node(self.node).and_then(|node| node.cache_primary());
-
-        connection.is_open(stage)
-            && stage.world.life(self.node) == self.life
-            && (self.service != Service::Cache || primary == Some(connection.slot))
-    }
-
-    fn has_answer(&self) -> bool {
-        self.answer.borrow().is_some()
-    }
-
-    async fn open(&self, hand: &Hand) -> Res<()> {
-        let mut connection = Connection::reach(hand, self.service, Some(self.node)).await?;
-        connection.patience_ns = u64::MAX;
-        self.connection.set(Some(connection));
-
-        if let Some(client) = self.client.take() {
-            connection.ask(hand, Request::Store(plait_sql::Request::Attach(client))).await?;
-        }
-        Ok(())
-    }
-
-    async fn step(&self, hand: &Hand, calls: &[Call]) -> Answer {
-        let is_relayed = self.service == Service::Cache;
-        hand.until_true(u64::MAX, |stage| !(is_relayed && stage.world.is_paused(self.node))).await;
-        if self.connection.get().is_none() && self.open(hand).await.is_err() {
-            return Answer::Disconnected;
-        }
-        let Some(connection) =
-            self.connection.get().filter(|_| !self.is_closed.get() && self.is_open(&hand.look()))
-        else {
-            return Answer::Disconnected;
-        };
-
-        self.has_sent.set(true);
-        hand.stage().alarm_ns = 0;
-
-        let mut answer = Answer::Done(0);
-        for call in calls {
-            let next = self.call(hand, connection, call).await;
-            answer = answer.followed_by(next.unwrap_or_else(|fail| self.failure(hand, &fail)));
-            if !answer.is_success() {
-                break;
-            }
-            // Only an answer of SQL says whether it has committed.
-            self.has_committed.set(self.has_committed.get() || self.service != Service::Sql);
-        }
-        answer
-    }
-
-    fn failure(&self, hand: &Hand, fail: &Fail) -> Answer {
-        match self.service {
-            _ if fail.code == Code::Unknown || !self.is_open(&hand.look()) => Answer::Unknown,
-            Service::Files => Answer::of_errno(files::errno(fail) as i32, &fail.why),
-            Service::Sql | Service::Cache => Answer::refused("ERR", &fail.why),
-        }
-    }
-
-    async fn call(&self, hand: &Hand, connection: Connection, call: &Call) -> Res<Answer> {
-        match call {
-            Call::Sql(text) => Ok(self.sql_answer(text, connection.sql(hand, text).await?)),
-            Call::Files(call) => Box::pin(files::call(hand, connection, call)).await,
-            Call::Cache(words) => {
-                let command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-                Ok(Answer::of_cache(words, connection.cache(hand, Pipeline::of_many(&[command])).await?))
-            }
-        }
-    }
-
-    fn sql_answer(&self, text: &str, reply: Result<plait_sql::Reply, plait_sql::Error>) -> Answer {
-        self.is_in_transaction.set(reply.as_ref().is_ok_and(|reply| reply.in_transaction));
-        let has_committed = match &reply {
-            Ok(reply) => reply.seqno.is_some(),
-            // The statement that has failed may follow a commit.
-            Err(plait_sql::Error::After { .. }) => !text.to_ascii_uppercase().ends_with("COMMIT"),
-            Err(_) => false,
-        };
-        self.has_committed.set(self.has_committed.get() || has_committed);
-
-        match reply {
-            Ok(reply) => reply.results.iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by),
-            Err(error) if error.outcome() == Outcome::Unknown => Answer::Unknown,
-            Err(error) => Answer::refused(error.code().0, error.mysql_text(DATABASE)),
-        }
-    }
-}
-
 pub struct Simulated {
     hand: Hand,
     links: Vec<Rc<Link>>,
@@ -189,6 +69,7 @@ impl Simulated {
         cluster::wait_until(&hand, cluster::has_reacted).await;
 
         nodes::lead(&hand, Slot::ALL[0]).await.expect("a cluster without faults can elect n1");
+        cluster::wait_until(&hand, cluster::has_newest_rules).await;
         cluster::wait_until(&hand, cluster::has_reacted).await;
         Simulated { hand, links: Vec::new(), draws, leases_end_ns: 0, last_entries: Rc::default() }
     }
@@ -212,13 +93,14 @@ impl Simulated {
         let entry = self.draws.0.entry((session.to_owned(), earlier));
         let (id, log) = entry.or_insert_with(|| (new_id, DrawLog::default()));
 
-        let database = Some(DATABASE.to_owned());
-        let collation = Collation::named(COLLATION).expect("it exists");
         Box::new(Client {
+            user: USER.to_owned(),
+            configured: vec![USER.to_owned()],
+            host: "127.0.0.1".to_owned(),
+            database: Some(DATABASE.to_owned()),
+            collation: Collation::named(COLLATION).expect("it exists"),
             connection: *id,
             draws: Some(log.clone()),
-            database,
-            collation,
             ..Client::default()
         })
     }
@@ -236,20 +118,7 @@ impl Simulated {
 impl Driver for Simulated {
     fn connect(&mut self, session: &str, service: Service, node: Node) -> ConnectionId {
         let client = (service == Service::Sql).then(|| self.client(session, node));
-        let node = command::slot(node);
-        self.links.push(Rc::new(Link {
-            session: session.to_owned(),
-            service,
-            node,
-            life: self.hand.look().world.life(node),
-            client: Cell::new(client),
-            connection: Cell::default(),
-            is_closed: Cell::default(),
-            has_sent: Cell::default(),
-            is_in_transaction: Cell::default(),
-            has_committed: Cell::default(),
-            answer: RefCell::default(),
-        }));
+        self.links.push(Rc::new(Link::new(&self.hand, session, service, command::slot(node), client)));
         ConnectionId(self.links.len() - 1)
     }
 
@@ -305,7 +174,7 @@ impl Driver for Simulated {
         let is_answered = |_: &Stage| connections.iter().any(|id| self.links[id.0].has_answer());
         let (round_ns, rounds) = match patience {
             Patience::Brief => (QUIET_NS, MOMENT_NS_MAX / QUIET_NS),
-            Patience::UpTo(span) => (SECOND, span.as_secs()),
+            Patience::UpTo(span) => (ROUND_NS, span.as_nanos() as u64 / ROUND_NS),
         };
 
         for _ in 0..rounds {
@@ -315,8 +184,9 @@ impl Driver for Simulated {
                 return;
             }
 
-            let is_endless = self.hand.look().time_slices - slices > ENDLESS_SLICES;
-            if self.last_index() == index && (patience == Patience::Brief || is_endless) {
+            let entries = self.last_index().saturating_sub(index);
+            let is_endless = self.hand.look().time_slices - slices > ENDLESS_SLICES * (entries + 1);
+            if is_endless || patience == Patience::Brief && entries == 0 {
                 return;
             }
         }

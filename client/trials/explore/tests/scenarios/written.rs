@@ -66,6 +66,11 @@ fn a_wrong_answer_fails_at_its_line() {
         ("a> SELECT v FROM t\n(1)", 2, "(0)"),
         ("a> SELECT v FROM t\nwaits", 2, "(0)"),
         ("a> SELECT v FROM nothing", 2, "error 1146"),
+        (
+            "setup> CREATE PROCEDURE p() DO SLEEP(4)\na> CALL p(); UPDATE t SET v = 1\ncheck> SELECT v FROM t WHERE v\nb> DO 1",
+            4,
+            "(1)",
+        ),
         ("a> DO 1\na: ok", 3, ""),
         ("check> SELECT v FROM t", 2, "(0)"),
         ("a> BEGIN; DELETE FROM t\n$ restart n1\na@n1> COMMIT", 4, "disconnected"),
@@ -110,4 +115,21 @@ fn an_update_changes_only_wrong_and_missing_answers() {
 
     assert_eq!(update(&format!("{TABLE}{old}")), format!("{TABLE}{new}"));
     assert_eq!(update(&format!("{TABLE}{new}")), format!("{TABLE}{new}"));
+}
+
+#[test]
+fn the_cluster_has_agreed_on_its_rules_before_the_first_step() {
+    let fail =
+        run("$ kill n1 --in-commit\na> DO SLEEP(0.2)", OnMismatch::Stop).err().expect("no entry comes");
+    assert_eq!(fail.what, "s.plait:1: this fault can't be made");
+}
+
+#[test]
+#[ignore = "nightly"]
+fn an_endless_loop_is_bad_input() {
+    for step in
+        ["a> CREATE PROCEDURE p() LOOP SET @a = 1; END LOOP; CALL p()", "a:cache> EVAL 'while true do end' 0"]
+    {
+        assert_eq!(run(step, OnMismatch::Stop).err().expect(step).what, "s.plait:1: a waits for ever");
+    }
 }

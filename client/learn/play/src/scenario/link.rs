@@ -1,0 +1,173 @@
+//! Sends a scenario's step through a simulated connection, and turns the replies into its answer.
+
+use crate::clients::{Connection, DATABASE};
+use crate::files;
+use crate::stage::{Hand, Stage};
+use plait_base::{Outcome, Slot};
+use plait_replica::Request;
+use plait_replica::cache::Pipeline;
+use plait_scenario::{Answer, Call, Service};
+use plait_sql::{Client, ColumnHead, Form, StepResult, Value};
+use plait_words::fail::{Code, Fail, Res};
+use std::cell::{Cell, RefCell};
+
+/// The client's end of a connection, which the driver shares with the task of a step.
+pub struct Link {
+    pub session: String,
+    pub service: Service,
+    node: Slot,
+    /// The process that the node had when the connection was made.
+    life: Option<u32>,
+    client: Cell<Option<Box<Client>>>,
+    pub connection: Cell<Option<Connection>>,
+    pub is_closed: Cell<bool>,
+    pub has_sent: Cell<bool>,
+    pub is_in_transaction: Cell<bool>,
+    pub has_committed: Cell<bool>,
+    pub answer: RefCell<Option<Answer>>,
+}
+
+fn cell((value, head): (&Value, &ColumnHead)) -> Option<Vec<u8>> {
+    if let Form::Bit(bits) = head.form
+        && let Ok(number) = value.to_string().parse::<u64>()
+    {
+        return Some(number.to_be_bytes()[8 - usize::from(bits.div_ceil(8))..].to_vec());
+    }
+
+    match value {
+        Value::Null => None,
+        Value::Bytes(bytes) => Some(bytes.to_vec()),
+        other => Some(other.to_string().into_bytes()),
+    }
+}
+
+fn sql_result(result: &StepResult) -> Answer {
+    match result {
+        StepResult::Done(done) => Answer::Done(done.affected),
+        StepResult::Rows(rows) => {
+            let cells = |row: &Vec<Value>| row.iter().zip(rows.columns.iter()).map(cell).collect();
+            Answer::rows(rows.rows.values().iter().map(cells).collect())
+        }
+    }
+}
+
+impl Link {
+    pub fn new(
+        hand: &Hand,
+        session: &str,
+        service: Service,
+        node: Slot,
+        client: Option<Box<Client>>,
+    ) -> Link {
+        Link {
+            session: session.to_owned(),
+            service,
+            node,
+            life: hand.look().world.life(node),
+            client: Cell::new(client),
+            connection: Cell::default(),
+            is_closed: Cell::default(),
+            has_sent: Cell::default(),
+            is_in_transaction: Cell::default(),
+            has_committed: Cell::default(),
+            answer: RefCell::default(),
+        }
+    }
+
+    /// A node ends its connections to the cache when it no longer has the same primary.
+    pub fn is_open(&self, stage: &Stage) -> bool {
+        let Some(connection) = self.connection.get() else { return false };
+        let primary = stage.world.node(self.node).and_then(|node| node.cache_primary());
+
+        connection.is_open(stage)
+            && stage.world.life(self.node) == self.life
+            && (self.service != Service::Cache || primary == Some(connection.slot))
+    }
+
+    pub fn has_answer(&self) -> bool {
+        self.answer.borrow().is_some()
+    }
+
+    /// The error is the step's answer. A node that is cut off refuses the login, and the next step tries it again.
+    async fn open(&self, hand: &Hand) -> Result<(), Answer> {
+        let reached = Connection::reach(hand, self.service, Some(self.node)).await;
+        let mut connection = reached.map_err(|_| Answer::Disconnected)?;
+        connection.patience_ns = u64::MAX;
+        self.connection.set(Some(connection));
+
+        let Some(client) = self.client.take() else { return Ok(()) };
+        let reply = connection.ask(hand, Request::Store(plait_sql::Request::Attach(client.clone()))).await;
+        let Err(error) = reply.map_err(|_| Answer::Disconnected)?.into_sql() else { return Ok(()) };
+
+        connection.close(hand);
+        self.connection.set(None);
+        self.client.set(Some(client));
+        Err(Answer::refused(error.code().0, error.mysql_text(DATABASE)))
+    }
+
+    pub async fn step(&self, hand: &Hand, calls: &[Call]) -> Answer {
+        let is_relayed = self.service == Service::Cache;
+        hand.until_true(u64::MAX, |stage| !(is_relayed && stage.world.is_paused(self.node))).await;
+        if self.connection.get().is_none()
+            && let Err(answer) = self.open(hand).await
+        {
+            return answer;
+        }
+        let Some(connection) =
+            self.connection.get().filter(|_| !self.is_closed.get() && self.is_open(&hand.look()))
+        else {
+            return Answer::Disconnected;
+        };
+
+        self.has_sent.set(true);
+        hand.stage().alarm_ns = 0;
+
+        let mut answer = Answer::Done(0);
+        for call in calls {
+            let next = self.call(hand, connection, call).await;
+            answer = answer.followed_by(next.unwrap_or_else(|fail| self.failure(hand, &fail)));
+            if !answer.is_success() {
+                break;
+            }
+            // Only an answer of SQL says whether it has committed.
+            self.has_committed.set(self.has_committed.get() || self.service != Service::Sql);
+        }
+        answer
+    }
+
+    fn failure(&self, hand: &Hand, fail: &Fail) -> Answer {
+        match self.service {
+            _ if fail.code == Code::Unknown || !self.is_open(&hand.look()) => Answer::Unknown,
+            Service::Files => Answer::of_errno(files::errno(fail) as i32, &fail.why),
+            Service::Sql | Service::Cache => Answer::refused("ERR", &fail.why),
+        }
+    }
+
+    async fn call(&self, hand: &Hand, connection: Connection, call: &Call) -> Res<Answer> {
+        match call {
+            Call::Sql(text) => Ok(self.sql_answer(text, connection.sql(hand, text).await?)),
+            Call::Files(call) => Box::pin(files::call(hand, connection, call)).await,
+            Call::Cache(words) => {
+                let command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+                Ok(Answer::of_cache(words, connection.cache(hand, Pipeline::of_many(&[command])).await?))
+            }
+        }
+    }
+
+    fn sql_answer(&self, text: &str, reply: Result<plait_sql::Reply, plait_sql::Error>) -> Answer {
+        self.is_in_transaction.set(reply.as_ref().is_ok_and(|reply| reply.in_transaction));
+        let has_committed = match &reply {
+            Ok(reply) => reply.seqno.is_some(),
+            // The statement that has failed may follow a commit.
+            Err(plait_sql::Error::After { .. }) => !text.to_ascii_uppercase().ends_with("COMMIT"),
+            Err(_) => false,
+        };
+        self.has_committed.set(self.has_committed.get() || has_committed);
+
+        match reply {
+            Ok(reply) => reply.results.iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by),
+            Err(error) if error.outcome() == Outcome::Unknown => Answer::Unknown,
+            Err(error) => Answer::refused(error.code().0, error.mysql_text(DATABASE)),
+        }
+    }
+}
