@@ -8,6 +8,7 @@ use plait_scenario::Action;
 use plait_words::fail::Res;
 
 const LOOK_EVERY_NS: u64 = 5 * MS;
+const FAILOVER_TRIES: u32 = 5;
 /// Some faults, such as a link that is cut in one direction, let the cluster never come to rest.
 const REACTION_NS_MAX: u64 = 5 * SECOND;
 
@@ -24,9 +25,19 @@ pub async fn act(hand: &Hand, action: &Action) -> Res<()> {
         }
         Action::Start(node) => Command::Start(command::slot(*node)),
         Action::Heal(id) => Command::Heal(id.clone()),
-        Action::Failover(node) => Command::Lead(command::slot(*node)),
+        Action::Failover(node) => return fail_over(hand, command::slot(*node)).await,
     };
     Box::pin(command::carry_out(hand, command)).await.map(drop)
+}
+
+/// A node that has just started may not be elected at once, so the leader is asked several times, as `plait failover` does.
+async fn fail_over(hand: &Hand, to: Slot) -> Res<()> {
+    for _ in 1..FAILOVER_TRIES {
+        if nodes::lead(hand, to).await.is_ok() {
+            return Ok(());
+        }
+    }
+    nodes::lead(hand, to).await.map(drop)
 }
 
 fn is_awake(stage: &Stage, slot: Slot) -> bool {

@@ -59,6 +59,8 @@ pub struct Simulated {
     /// Until this time, writes may wait for the lease of a node that has fallen silent.
     leases_end_ns: u64,
     last_entries: Rc<Cell<u64>>,
+    /// The connections to the cache that were open when a planned failover began.
+    followers: Vec<Rc<Link>>,
 }
 
 impl Simulated {
@@ -71,7 +73,14 @@ impl Simulated {
         nodes::lead(&hand, Slot::ALL[0]).await.expect("a cluster without faults can elect n1");
         cluster::wait_until(&hand, cluster::has_newest_rules).await;
         cluster::wait_until(&hand, cluster::has_reacted).await;
-        Simulated { hand, links: Vec::new(), draws, leases_end_ns: 0, last_entries: Rc::default() }
+        Simulated {
+            hand,
+            links: Vec::new(),
+            draws,
+            leases_end_ns: 0,
+            last_entries: Rc::default(),
+            followers: Vec::new(),
+        }
     }
 
     /// The number of entries that the log has got between the last step and its answer; 0 if it has no answer yet.
@@ -214,6 +223,10 @@ impl Driver for Simulated {
             let lease_ns = self.hand.look().world.plan().limits.lease_ms * MS;
             self.leases_end_ns = self.hand.now() + lease_ns + lease_ns / 5;
         }
+        if let Action::Failover(_) | Action::Fault(Fault::Stop(_)) = action {
+            let relayed = self.links.iter().filter(|link| link.service == Service::Cache);
+            self.followers.extend(relayed.filter(|link| link.is_open(&self.hand.look())).cloned());
+        }
 
         cluster::act(&self.hand, action).await?;
         self.end_relays();
@@ -223,7 +236,11 @@ impl Driver for Simulated {
     async fn settle(&mut self) -> Res<()> {
         self.hand.sleep(self.leases_end_ns.saturating_sub(self.hand.now()).max(RELEASE_NS)).await;
         cluster::wait_until(&self.hand, cluster::has_reacted).await;
+
         self.end_relays();
+        for link in std::mem::take(&mut self.followers) {
+            link.follow_primary(&self.hand).await;
+        }
         Ok(())
     }
 

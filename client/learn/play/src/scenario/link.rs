@@ -24,6 +24,8 @@ pub struct Link {
     pub has_sent: Cell<bool>,
     pub is_in_transaction: Cell<bool>,
     pub has_committed: Cell<bool>,
+    /// The commands that have given a connection to the cache its login, its database and its open transaction.
+    context: RefCell<Vec<Vec<Vec<u8>>>>,
     pub answer: RefCell<Option<Answer>>,
 }
 
@@ -51,6 +53,15 @@ fn sql_result(result: &StepResult) -> Answer {
     }
 }
 
+async fn ask_cache(hand: &Hand, connection: Connection, words: &[Vec<u8>]) -> Res<Answer> {
+    let command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+    Ok(Answer::of_cache(words, connection.cache(hand, Pipeline::of_many(&[command])).await?))
+}
+
+fn is_among(words: &[Vec<u8>], names: &[&str]) -> bool {
+    names.iter().any(|name| words[0].eq_ignore_ascii_case(name.as_bytes()))
+}
+
 impl Link {
     pub fn new(
         hand: &Hand,
@@ -70,6 +81,7 @@ impl Link {
             has_sent: Cell::default(),
             is_in_transaction: Cell::default(),
             has_committed: Cell::default(),
+            context: RefCell::default(),
             answer: RefCell::default(),
         }
     }
@@ -148,8 +160,34 @@ impl Link {
             Call::Sql(text) => Ok(self.sql_answer(text, connection.sql(hand, text).await?)),
             Call::Files(call) => Box::pin(files::call(hand, connection, call)).await,
             Call::Cache(words) => {
-                let command: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
-                Ok(Answer::of_cache(words, connection.cache(hand, Pipeline::of_many(&[command])).await?))
+                let answer = ask_cache(hand, connection, words).await?;
+                self.note_context(words, &answer);
+                Ok(answer)
+            }
+        }
+    }
+
+    fn note_context(&self, words: &[Vec<u8>], answer: &Answer) {
+        let mut context = self.context.borrow_mut();
+        if is_among(words, &["EXEC", "DISCARD"]) {
+            context.retain(|earlier| is_among(earlier, &["SELECT", "AUTH"]));
+        } else if answer.is_success() && is_among(words, &["SELECT", "AUTH", "WATCH", "MULTI"]) {
+            context.push(words.to_vec());
+        }
+    }
+
+    /// Follows a primary that has handed over, as a real node's relay does. One inside a transaction stays closed.
+    pub async fn follow_primary(&self, hand: &Hand) {
+        let context = self.context.borrow().clone();
+        let is_in_transaction = context.iter().any(|words| is_among(words, &["WATCH", "MULTI"]));
+        if is_in_transaction || self.is_open(&hand.look()) || self.open(hand).await.is_err() {
+            return;
+        }
+
+        let connection = self.connection.get().expect("it has just been opened");
+        for words in context {
+            if !ask_cache(hand, connection, &words).await.is_ok_and(|answer| answer.is_success()) {
+                connection.close(hand);
             }
         }
     }
