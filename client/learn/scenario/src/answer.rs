@@ -60,7 +60,7 @@ impl Answer {
         Answer::rows(names.into_iter().map(|name| vec![Some(name)]).collect())
     }
 
-    /// A value is one row, and a list has a row for each item.
+    /// A value is one row, and a list has a row for each item. An EXEC fails with the first error of its commands.
     pub fn of_cache(command: &[Vec<u8>], reply: resp::Answer) -> Answer {
         match reply {
             resp::Answer::Error(text) => {
@@ -71,7 +71,10 @@ impl Answer {
                 Answer::refused("WATCH", "a watched key has changed, so EXEC has done nothing")
             }
             resp::Answer::Text(text) if text == "OK" || text == "QUEUED" => Answer::Done(0),
-            resp::Answer::List(items) => Answer::rows(items.into_iter().map(flatten).collect()),
+            resp::Answer::List(items) => match items.iter().find(|it| matches!(it, resp::Answer::Error(_))) {
+                Some(error) => Answer::of_cache(command, error.clone()),
+                None => Answer::rows(items.into_iter().map(flatten).collect()),
+            },
             value => Answer::rows(vec![flatten(value)]),
         }
     }
@@ -115,7 +118,7 @@ fn flatten(reply: resp::Answer) -> Row {
     }
 }
 
-fn cell_text(cell: Option<&[u8]>) -> String {
+pub(crate) fn cell_text(cell: Option<&[u8]>) -> String {
     let Some(bytes) = cell else { return "NULL".to_owned() };
     let digits = bytes.strip_prefix(b"-").unwrap_or(bytes);
     if digits

@@ -5,6 +5,18 @@ use plait_words::fail::{Fail, Res};
 use std::collections::BTreeMap;
 
 const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
+/// Definitions are read only if a session has one of these words.
+const DEFINING: [&str; 5] = ["CREATE", "ALTER", "DROP", "RENAME", "EXECUTE"];
+/// For each kind of definition: its table in `information_schema`, the column with its database, and its other columns.
+const DEFINITIONS: [(&str, &str, &str); 7] = [
+    ("schemata", "schema_name", "default_collation_name"),
+    ("columns", "table_schema", "table_name, column_name, column_type, is_nullable, column_default, extra"),
+    ("statistics", "table_schema", "table_name, index_name, seq_in_index, column_name, non_unique"),
+    ("table_constraints", "table_schema", "table_name, constraint_name, constraint_type"),
+    ("views", "table_schema", "table_name, view_definition"),
+    ("triggers", "trigger_schema", "trigger_name, action_timing, event_manipulation, action_statement"),
+    ("routines", "routine_schema", "routine_name, routine_definition"),
+];
 
 /// Each table, key, file and directory, by a name such as `table booking`.
 pub type Data = BTreeMap<String, Contents>;
@@ -69,6 +81,19 @@ impl<D: Driver> Reader<'_, D> {
         Ok(())
     }
 
+    async fn definitions(&mut self) -> Res<()> {
+        let system = SYSTEM_DATABASES.join("', '");
+        for (kind, database, columns) in DEFINITIONS {
+            let table = format!("information_schema.{kind}");
+            let query =
+                format!("SELECT {database}, {columns} FROM {table} WHERE {database} NOT IN ('{system}')");
+            let mut rows = self.rows(Call::Sql(query)).await?;
+            rows.sort();
+            self.data.insert(format!("table {table}"), Contents { rows, expires_in_ms: None });
+        }
+        Ok(())
+    }
+
     async fn keys(&mut self) -> Res<()> {
         let keyspace = text(&self.cache(&[b"INFO", b"keyspace"]).await?[0], 0);
         for (database, _) in keyspace.lines().filter_map(|line| line.strip_prefix("db")?.split_once(':')) {
@@ -92,7 +117,10 @@ impl<D: Driver> Reader<'_, D> {
         let pairs = |rows: Vec<Row>| rows.chunks(2).map(<[Row]>::concat).collect();
         let mut rows: Vec<Row> = match &*text(&self.cache(&[b"TYPE", key]).await?[0], 0) {
             "list" => return self.cache(&[b"LRANGE", key, b"0", b"-1"]).await,
-            "stream" => return self.cache(&[b"XRANGE", key, b"-", b"+"]).await,
+            "stream" => {
+                let entries = self.cache(&[b"XRANGE", key, b"-", b"+"]).await?;
+                return Ok([entries, self.cache(&[b"XINFO", b"GROUPS", key]).await?].concat());
+            }
             "set" => self.cache(&[b"SMEMBERS", key]).await?,
             "hash" => pairs(self.cache(&[b"HGETALL", key]).await?),
             "zset" => pairs(self.cache(&[b"ZRANGE", key, b"0", b"-1", b"WITHSCORES"]).await?),
@@ -132,6 +160,12 @@ impl<D: Driver> Runner<D> {
         let mut reader = Reader { runner: self, step, data: Data::new() };
         if uses(Service::Sql) {
             reader.tables().await?;
+        }
+        if scenario
+            .steps()
+            .any(|step| step.service == Service::Sql && DEFINING.iter().any(|word| step.has_keyword(word)))
+        {
+            reader.definitions().await?;
         }
         if uses(Service::Cache) {
             reader.keys().await?;

@@ -51,7 +51,7 @@ pub trait Driver {
 
     fn take_answer(&mut self, connection: ConnectionId) -> Option<Answer>;
 
-    /// True if the connection's last success has left an SQL transaction open.
+    /// True if the connection's last success has left a transaction open.
     fn is_in_transaction(&self, connection: ConnectionId) -> bool;
 
     /// Closes a connection, even while it waits for an answer. Returns once a node that serves has released its locks.

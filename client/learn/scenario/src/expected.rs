@@ -2,6 +2,7 @@
 //!
 //! Invariant: the text of an [`Answer`] is read as an expectation that this answer meets.
 
+use crate::answer::cell_text;
 use crate::{Answer, Row};
 
 /// MySQL's errors for a commit in doubt, and for a connection that ends during a request.
@@ -28,6 +29,8 @@ pub struct Expected {
     /// Empty if the file has none.
     alternatives: Vec<Pattern>,
     ends_with_or: bool,
+    /// The comments at the ends of its lines.
+    comments: Vec<String>,
     /// The number and the text of each of its lines.
     pub(crate) lines: Vec<(usize, String)>,
     /// The line after which an answer would stand.
@@ -50,6 +53,26 @@ impl Expected {
     /// True if the file names this answer, which is one without rows or numbers.
     pub(crate) fn names(&self, answer: &Answer) -> bool {
         self.alternatives.iter().any(|pattern| matches!(pattern, Pattern::Exactly(own) if own == answer))
+    }
+
+    /// True if it allows any rows, or any error.
+    pub(crate) fn is_vague(&self) -> bool {
+        self.alternatives
+            .iter()
+            .any(|pattern| matches!(pattern, Pattern::Success(_) | Pattern::Refusal(None)))
+    }
+
+    /// The lines that expect another answer, with the same wildcards and comments.
+    pub(crate) fn corrected(&self, answer: &Answer) -> String {
+        let mut text = answer.to_string();
+        if let (Some(Pattern::Rows(old)), Answer::Rows { rows, .. }) = (self.alternatives.first(), answer)
+            && !old.is_empty()
+            && !rows.is_empty()
+        {
+            let line = |(at, row)| with_wildcards(&old[usize::min(at, old.len() - 1)], row);
+            text = rows.iter().enumerate().map(line).collect::<Vec<_>>().join("\n");
+        }
+        [&[text], &self.comments[..]].concat().join("  ")
     }
 
     pub(crate) fn last_line(&self) -> usize {
@@ -92,6 +115,9 @@ impl Expected {
             }
         }
 
+        if !rest.is_empty() {
+            self.comments.push(rest.to_owned());
+        }
         if self.alternatives.len() > 1 && (self.names(&Answer::Waits) || self.names(&Answer::Skipped)) {
             return Err("`waits` and `skipped` can't have an alternative".to_owned());
         }
@@ -120,6 +146,14 @@ impl Pattern {
             _ => false,
         }
     }
+}
+
+fn with_wildcards(old: &[Cell], row: &Row) -> String {
+    let text = |(column, cell): (usize, &Option<Vec<u8>>)| match old.get(column) {
+        Some(Cell::Any) if old.len() == row.len() => "*".to_owned(),
+        _ => cell_text(cell.as_deref()),
+    };
+    format!("({})", row.iter().enumerate().map(text).collect::<Vec<_>>().join(", "))
 }
 
 fn row_matches(cells: &[Cell], row: &Row) -> bool {

@@ -14,6 +14,7 @@ mod driver;
 mod expected;
 mod history;
 mod parse;
+mod pitfalls;
 mod runner;
 mod scenario;
 mod script;

@@ -5,7 +5,7 @@
 use crate::expected::is_end;
 use crate::scenario::{service_named, usual_service};
 use crate::{
-    Answer, Call, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, command,
+    Answer, Call, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, command, pitfalls,
 };
 use plait_words::fail::{Fail, Res};
 use std::collections::BTreeSet;
@@ -289,7 +289,10 @@ impl<'a> Parser<'a> {
             "check" if call::is_only(&step.text, "serial") && !step.expected.is_given() => {
                 self.scenario.items.push(Item::SerialCheck(step.place));
             }
-            "check" => self.scenario.items.push(Item::Check(Arc::new(step))),
+            "check" => {
+                pitfalls::of_check(&step)?;
+                self.scenario.items.push(Item::Check(Arc::new(step)));
+            }
             _ => return self.add_session_step(step, is_simultaneous),
         }
         Ok(())
@@ -335,6 +338,8 @@ impl<'a> Parser<'a> {
                 "move it to the top",
             ));
         }
+        pitfalls::of_setup(&step)?;
+
         self.scenario.written_setup.push(step.clone());
         let Some(name) = step.source() else {
             self.scenario.setup.push(Arc::new(step));

@@ -7,7 +7,7 @@ use crate::driver::LONGEST_SECONDS;
 use crate::history::check_passes;
 use crate::{
     Action, Answer, Command, ConnectionId, Data, Driver, Event, Expected, Patience, Place, Placement,
-    Scenario, Service, Step,
+    Scenario, Step,
 };
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
@@ -142,7 +142,7 @@ impl<D: Driver> Runner<D> {
 
         if self.is_in_transaction(&last.session) {
             let fail = Fail::usage("the set-up ends inside a transaction", "its writes would be rolled back");
-            return Err(last.place.locate(fail.next("add a line: setup> COMMIT")));
+            return Err(last.place.locate(fail.next("end it with COMMIT or EXEC")));
         }
         self.quit(&last.session).await;
         self.driver.serving().await;
@@ -344,9 +344,7 @@ impl<D: Driver> Runner<D> {
 
         let (node, answer) =
             last.ok_or_else(|| refuse("no node serves".into(), "put `$ heal` and `$ up` before it"))?;
-        let is_verdict =
-            matches!(answer, Answer::Rows { .. }) || step.service != Service::Sql && step.expected.is_given();
-        if !is_verdict && !check_passes(step, &answer) {
+        if matches!(answer, Answer::Done(_)) && !check_passes(step, &answer) {
             return Err(refuse(
                 format!("it gets {}", answer.explained()),
                 "write a query that finds the wrong rows",

@@ -1,3 +1,5 @@
+//! Tests how scenarios are read. `plait-explore` has the tests that run them.
+
 use crate::*;
 use plait_words::fail::{Code, Fail, Res};
 
@@ -126,6 +128,9 @@ fn a_wrong_line_is_refused_with_its_number_and_its_cause() {
         ("b> LOAD DATA LOCAL INFILE 'a' INTO TABLE t", "no file"),
         ("& a> DO 1", "another session's"),
         ("setup> DO 1", "move it to the top"),
+        ("check> SELECT 1\nok", "allows any rows"),
+        ("check> SELECT 1\n(1) or error", "any error"),
+        ("check> SELECT @@port, 'a@b' FROM t WHERE v<@min", "@min would be NULL"),
         ("assert> SELECT 1", "check nothing"),
     ] {
         let fail = parse(&format!("a> SELECT 1\n# comment\n{lines}")).expect_err(lines);
@@ -133,6 +138,13 @@ fn a_wrong_line_is_refused_with_its_number_and_its_cause() {
         assert!(fail.code == Code::Usage && !fail.next.is_empty(), "{fail}");
     }
 
+    for setting in
+        ["SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE", "@@session.tx_isolation = 'SERIALIZABLE'"]
+    {
+        assert!(
+            parse(&format!("setup> SET {setting}\na> DO 1")).unwrap_err().what.contains("would not reach")
+        );
+    }
     assert!(parse("# nothing\nsetup> DO 1").unwrap_err().what.contains("tests nothing"));
     assert_eq!(parse("setup> SOURCE other.sql").unwrap_err().what, "s.plait:1: can't read other.sql");
 }

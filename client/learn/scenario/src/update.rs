@@ -2,8 +2,10 @@
 //!
 //! Invariant: only lines of answers change. An expectation that is met stays as it is written, and so does each check.
 
-use crate::{Event, Expected, Scenario};
+use crate::{Answer, Event, Expected, Scenario};
 use std::collections::{BTreeMap, BTreeSet};
+
+const LOCK_WAIT_TIMEOUT: &str = "1205";
 
 #[derive(Default)]
 struct Edits {
@@ -33,14 +35,36 @@ impl Scenario {
         for event in history {
             let differs = event.mismatch().is_some();
             match event {
+                // A later line may release the lock. The next run shows that, and the answers after it.
+                Event::Step { step, answer: Answer::Refused { code, .. }, .. }
+                    if differs
+                        && code == LOCK_WAIT_TIMEOUT
+                        && step.expected.is_given()
+                        && !step.expected.names(&Answer::Waits) =>
+                {
+                    edits.replace(
+                        &step.expected,
+                        indent(step.place.line),
+                        &step.expected.corrected(&Answer::Waits),
+                    );
+                    break;
+                }
                 Event::Step { step, answer, .. } => {
                     let is_missing = !step.expected.is_given() && step.is_worth_showing(answer);
                     if differs || is_missing {
-                        edits.replace(&step.expected, indent(step.place.line), &answer.to_string());
+                        edits.replace(
+                            &step.expected,
+                            indent(step.place.line),
+                            &step.expected.corrected(answer),
+                        );
                     }
                 }
                 Event::LateAnswer { step, answer, expected } if differs || !expected.is_given() => {
-                    edits.replace(expected, indent(step.place.line), &format!("{}: {answer}", step.session));
+                    edits.replace(
+                        expected,
+                        indent(step.place.line),
+                        &format!("{}: {}", step.session, expected.corrected(answer)),
+                    );
                 }
                 Event::NoLateAnswer { expected, .. } => edits.replace(expected, "", ""),
                 _ => {}

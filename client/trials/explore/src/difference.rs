@@ -28,11 +28,12 @@ pub(crate) fn differences<'a>(run: &'a Outcome, order: &[usize], serial: &'a Out
 
     let names: BTreeSet<&String> = run.data.keys().chain(serial.data.keys()).collect();
     let longest_ms = run.duration_ms.max(serial.duration_ms);
+    let expiry = |contents: &Contents| contents.expires_in_ms.unwrap_or(u64::MAX);
     for name in names {
         let own = run.data.get(name);
         let serial = serial.data.get(name);
         let is_same = match (own, serial) {
-            (Some(a), Some(b)) => a.rows == b.rows && a.expires_in_ms.is_some() == b.expires_in_ms.is_some(),
+            (Some(a), Some(b)) => a.rows == b.rows && expiry(a).abs_diff(expiry(b)) <= longest_ms,
             // The runs differ in length, so a key may have expired in only one of them.
             _ => own.or(serial).and_then(|it| it.expires_in_ms).is_some_and(|left_ms| left_ms <= longest_ms),
         };
@@ -93,9 +94,9 @@ fn contents_text(contents: Option<&Contents>, other: Option<&Contents>) -> Strin
     let is_short = contents.rows.len() <= ROWS_SHOWN_MAX && rows_text(&contents.rows).len() <= ROW_CHARS_MAX;
     match other {
         None if extra.is_empty() => "exists".to_owned(),
-        Some(other) if other.rows == contents.rows => {
-            if contents.expires_in_ms.is_some() { "expires" } else { "never expires" }.to_owned()
-        }
+        Some(other) if other.rows == contents.rows => contents
+            .expires_in_ms
+            .map_or("never expires".to_owned(), |ms| format!("expires in {} s", ms.div_ceil(1000))),
         _ if extra.is_empty() && !is_short => format!("has {}", counted(contents.rows.len() as u64, "row")),
         _ if is_short || extra.len() == contents.rows.len() => {
             format!("has {}", rows_text(&contents.rows))

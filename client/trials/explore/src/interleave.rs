@@ -108,7 +108,7 @@ impl Interleaving<'_> {
         if state == State::Succeeded && self.runner.is_in_transaction(&last.session) {
             let what = format!("{} ends inside a transaction", last.session);
             let fail = Fail::usage(what, "each run would roll it back, and so would show nothing");
-            return Err(last.place.locate(fail.next("end the session with COMMIT or ROLLBACK")));
+            return Err(last.place.locate(fail.next("end the session with COMMIT, ROLLBACK or EXEC")));
         }
 
         for number in self.sent[session]..self.sessions.all[session].steps.len() {
@@ -151,7 +151,8 @@ impl Interleaving<'_> {
             && self.states[session] == State::Ready
             && self.sent[session] + 1 < own.steps.len()
             && own.steps[self.sent[session]].is_local
-            && !self.runner.is_in_transaction(&own.name)
+            && (own.steps[self.sent[session]].placed[0].service == Service::Cache
+                || !self.runner.is_in_transaction(&own.name))
         {
             let step = self.take_step(session);
             self.send(&[step], None).await?;

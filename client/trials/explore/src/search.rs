@@ -9,7 +9,7 @@ use crate::serial::{Comparison, SerialRuns};
 use crate::sessions::Sessions;
 use plait_play::scenario::{Draws, Recording, Simulator};
 use plait_scenario::Event;
-use plait_words::fail::Res;
+use plait_words::fail::{Fail, Res};
 use plait_words::text::{count, span};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -71,6 +71,20 @@ struct Search<'a> {
     observer: &'a dyn Observer,
 }
 
+/// An error of a check in a run without any race or fault is the check's own mistake.
+fn need_working_checks(recording: &Recording) -> Res<()> {
+    for event in &recording.history {
+        if let Event::Check { step, answer, .. } = event
+            && !answer.is_success()
+            && event.mismatch().is_some()
+        {
+            let fail = Fail::usage("this check can't be made", format!("it gets {}", answer.explained()));
+            return Err(step.place.locate(fail.next("correct it")));
+        }
+    }
+    Ok(())
+}
+
 impl Search<'_> {
     /// Makes a run, and returns it with its successors.
     fn run(&self, schedule: &Schedule) -> Res<(Recording, Vec<Schedule>)> {
@@ -114,6 +128,9 @@ impl Search<'_> {
     fn attempt(&self, schedule: &Schedule) -> Res<Attempt> {
         let (recording, successors) = self.run(schedule)?;
         self.observer.ran(&recording);
+        if schedule.order.is_empty() {
+            need_working_checks(&recording)?;
+        }
 
         let mut failures = Vec::new();
         for (session, outcome) in

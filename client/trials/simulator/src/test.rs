@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 /// A written answer can change how long the runner waits, and so a later answer. The file is run until that ends.
-const UPDATES_MAX: usize = 4;
+const UPDATES_MAX: usize = 6;
 
 fn run_once(
     args: &Args,

@@ -66,6 +66,23 @@ pub fn whole(sql: &str, modes: Modes) -> Result<Tokens, Error> {
     tokenized(sql, modes).map(|(tokens, source)| Tokens::new(tokens, &source))
 }
 
+/// The tokenizer takes `<@` and `^@` for operators of PostgreSQL. Here the `@` begins a variable.
+fn detach_variables(tokens: &mut [TokenWithSpan]) {
+    for at in 1..tokens.len() {
+        let [sign, name] = &mut tokens[at - 1..=at] else { continue };
+        let Token::Word(Word { value, quote_style: None, .. }) = &name.token else { continue };
+        sign.token = match sign.token {
+            Token::ArrowAt => Token::Lt,
+            Token::CaretAt => Token::Caret,
+            _ => continue,
+        };
+
+        name.token = Token::make_word(&format!("@{value}"), None);
+        sign.span.end.column -= 1;
+        name.span.start.column -= 1;
+    }
+}
+
 fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Error> {
     let mut sql = versioned(sql);
     // MySQL's client sends the line `--` of a dump by itself. The tokenizer takes it for a comment only before a blank.
@@ -78,6 +95,7 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
             .map_or_else(|| Tokenizer::new(&DIALECT, &text).tokenize_with_location(), Ok)
     };
     let mut tokens = tokens.map_err(|error| Error::Syntax { why: error.to_string() })?;
+    detach_variables(&mut tokens);
     let mut after_parenthesis = false;
     tokens.retain(|TokenWithSpan { token, .. }| {
         let is_first = std::mem::replace(&mut after_parenthesis, *token == Token::LParen);

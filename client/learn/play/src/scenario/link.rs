@@ -174,6 +174,7 @@ impl Link {
         } else if answer.is_success() && is_among(words, &["SELECT", "AUTH", "WATCH", "MULTI"]) {
             context.push(words.to_vec());
         }
+        self.is_in_transaction.set(context.iter().any(|earlier| is_among(earlier, &["MULTI"])));
     }
 
     /// Follows a primary that has handed over, as a real node's relay does. One inside a transaction stays closed.

@@ -3,7 +3,7 @@
 use crate::{NO_LIMITS, Unobserved, bounds, examples, repository, run, search, sessions};
 use plait_explore::{Cause, Finding, Limits, Observer, SearchVerdict};
 use plait_play::scenario::Recording;
-use plait_scenario::OnMismatch;
+use plait_scenario::{Event, OnMismatch};
 use std::time::Duration;
 
 const TABLE: &str =
@@ -92,6 +92,32 @@ fn a_fault_between_two_commits_is_found_in_each_service() {
         for faults in ["kill", "cut", "power-off"] {
             assert!(finding(&text, faults).sentence.contains("all or nothing of a"), "{text}");
         }
+    }
+}
+
+#[test]
+fn each_kind_of_state_is_compared() {
+    for (first, second) in [
+        ("a> CREATE DATABASE d", "a> DROP DATABASE d"),
+        ("a> ALTER TABLE t MODIFY v BIGINT", "a> ALTER TABLE t MODIFY v INT"),
+        ("a> CREATE INDEX i ON t (v)", "a> DROP INDEX i ON t"),
+        ("a> ALTER TABLE t ADD CONSTRAINT c CHECK (v = 0)", "a> ALTER TABLE t DROP CONSTRAINT c"),
+        ("a> CREATE VIEW w AS SELECT 1 AS n", "a> ALTER VIEW w AS SELECT 2 AS n"),
+        ("a> CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.v = 1", "a> DROP TRIGGER g"),
+        ("a> CREATE PROCEDURE p() DO 1", "a> DROP PROCEDURE p"),
+        ("a> RENAME TABLE t TO u", "a> RENAME TABLE u TO t\ncheck> SELECT * FROM t WHERE v"),
+        ("a:cache> SET k 1 EX 3600", "a:cache> EXPIRE k 7200"),
+        (
+            "setup:cache> XADD s 1-1 f v; XGROUP CREATE s g 0\na:cache> XREADGROUP GROUP g c STREAMS s >",
+            "a:cache> XACK s g 1-1",
+        ),
+    ] {
+        assert!(
+            finding(&format!("{TABLE}{first}\n{second}"), "kill")
+                .history
+                .iter()
+                .any(|it| matches!(it, Event::Command(_)))
+        );
     }
 }
 

@@ -34,7 +34,7 @@ impl Observer for Outcomes {
 /// `reading` is a check that shows the data. It accepts any, so that no finding ends the search.
 fn reaches_all_outcomes(name: &str, reading: &str, faults: &str) {
     let (_, text) = examples("locking").into_iter().find(|(own, _)| own == name).unwrap();
-    let text = format!("{text}{reading}\nok");
+    let text = format!("{text}{reading}\n(*)");
     let usual = bounds(&text, faults);
     let full =
         Bounds { preemptions: u8::MAX, disturbed_preemptions: u8::MAX, is_pruned: false, ..usual.clone() };
@@ -52,18 +52,19 @@ fn reaches_all_outcomes(name: &str, reading: &str, faults: &str) {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn pruning_loses_no_outcome_of_a_race() {
-    reaches_all_outcomes("stock", "check> SELECT * FROM stock", "none");
+    reaches_all_outcomes("stock", "check> SELECT qty FROM stock", "none");
 }
 
 #[test]
 #[ignore = "nightly"]
 fn pruning_loses_no_outcome_under_faults() {
     for (name, reading) in [
-        ("transfer-faulty", "check> SELECT * FROM account"),
-        ("sign-up-faulty", "check> SELECT name FROM customer"),
+        ("transfer-faulty", "check> SELECT GROUP_CONCAT(balance) FROM account"),
+        ("sign-up-faulty", "check> SELECT COUNT(*) FROM customer"),
         ("watch", "check:cache> GET owner"),
-        ("last-seat", "check> SELECT * FROM booking"),
+        ("last-seat", "check> SELECT GROUP_CONCAT(buyer) FROM booking"),
     ] {
         reaches_all_outcomes(name, reading, "all");
     }

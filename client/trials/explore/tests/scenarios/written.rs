@@ -72,6 +72,8 @@ fn a_wrong_answer_fails_at_its_line() {
             "(1)",
         ),
         ("a> DO 1\na: ok", 3, ""),
+        ("a:cache> SET k x; MULTI; INCR k; EXEC", 2, "error ERR"),
+        ("check> SELECT v FROM nothing", 2, "error 1146"),
         ("check> SELECT v FROM t", 2, "(0)"),
         ("a> BEGIN; DELETE FROM t\n$ restart n1\na@n1> COMMIT", 4, "disconnected"),
         ("a> BEGIN; INSERT INTO t VALUES (2, 0)\nb> INSERT INTO t VALUES (2, 0)\na> COMMIT", 3, "error 1062"),
@@ -95,7 +97,7 @@ fn a_line_that_cannot_be_run_is_bad_input() {
         ("a@n1> BEGIN; DELETE FROM t\na@n2> COMMIT", "3: a can't move"),
         ("$ kill n1 n2\ncheck> SELECT v FROM t", "3: this check can't be made"),
         ("check> DELETE FROM t", "2: this check can't be made"),
-        ("check> SELECT v FROM nothing\n(1)", "2: this check can't be made"),
+        ("setup:cache> MULTI; SET k 1\na> DO 1", "2: the set-up ends inside a transaction"),
     ] {
         let fail = run(&format!("{TABLE}{lines}"), OnMismatch::Stop).err().expect(lines);
         assert!(
@@ -115,6 +117,10 @@ fn an_update_changes_only_wrong_and_missing_answers() {
 
     assert_eq!(update(&format!("{TABLE}{old}")), format!("{TABLE}{new}"));
     assert_eq!(update(&format!("{TABLE}{new}")), format!("{TABLE}{new}"));
+    assert_eq!(update("a> SELECT UUID(), 2\n(*, 1)  # why"), "a> SELECT UUID(), 2\n(*, 2)  # why\n");
+
+    let blocked = format!("{TABLE}a> BEGIN; DELETE FROM t\nok\nb> DELETE FROM t\nok 7\na> ROLLBACK\n");
+    assert_eq!(update(&update(&blocked)), blocked.replace("ok 7", "waits") + "b: ok 1\n");
 }
 
 #[test]
@@ -131,5 +137,20 @@ fn an_endless_loop_is_bad_input() {
         ["a> CREATE PROCEDURE p() LOOP SET @a = 1; END LOOP; CALL p()", "a:cache> EVAL 'while true do end' 0"]
     {
         assert_eq!(run(step, OnMismatch::Stop).err().expect(step).what, "s.plait:1: a waits for ever");
+    }
+}
+
+#[test]
+fn a_variable_can_follow_each_operator_without_a_space() {
+    for operator in [
+        "<", ">", "=", "<=", ">=", "<>", "!=", "<=>", "+", "-", "*", "/", "%", "^", "&", "|", "<<", ">>",
+        "&&", "||",
+    ] {
+        let same = |name: &str| format!("(6{operator}{name}) = (6 {operator} {name})");
+        passes(&format!(
+            "a> SET @min = 7; SELECT {}, {}\n(1, 1)",
+            same("@min"),
+            same("@@session.autocommit")
+        ));
     }
 }

@@ -132,7 +132,7 @@ impl LiveCluster {
             state => Account::new(slot, Err(state.word().to_owned())),
         };
 
-        let [n1, n2, n3] = Slot::ALL.map(|slot| account(slot));
+        let [n1, n2, n3] = Slot::ALL.map(account);
         let accounts = async { tokio::join!(n1, n2, n3).into() };
         Box::pin(States::with(place, overview.view.clone(), overview.units.clone(), accounts)).await
     }

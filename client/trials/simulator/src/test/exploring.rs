@@ -171,7 +171,11 @@ pub fn explore(
 
     let (code, headline, body) = match &exploration.verdict {
         SearchVerdict::Valid => {
-            let claim = if sessions.must_be_serial() { "equals a serial one" } else { "passes the checks" };
+            let claim = if sessions.must_be_serial() {
+                "equals a serial one"
+            } else {
+                "passes the checks at its end"
+            };
             let body =
                 [bounds_text(&sessions, &bounds, &exploration), caveats(&scenario, &simulator)].concat();
             (None, format!("Valid: {file}, in {runs}. Each {claim}."), body)
