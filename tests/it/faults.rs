@@ -16,30 +16,6 @@ fn eventually(session: &mut Session, statement: &str) -> Vec<String> {
     })
 }
 
-/// A cluster with a table, whose nodes can't apply entry 16. `None` if its start has already reached that entry, as a slow one can.
-fn before_bad_entry() -> Option<Cluster> {
-    let mut cluster = Cluster::new("bad-entry");
-    cluster.plant("ApplyPanics");
-    let started = cluster.plait(&["up", "--port-base", &cluster.base.to_string()]);
-    if started.code == Some(0) {
-        cluster.note();
-    }
-
-    let has_struck = |node| {
-        let log = std::fs::read_to_string(cluster.dir().join(format!("logs/n{node}.log")));
-        log.is_ok_and(|text| text.contains("can't be applied"))
-    };
-    let is_in_time = wait::until("the table exists, or the bug has struck", SOON, || {
-        if (1..=3).any(has_struck) {
-            return Ok(false);
-        }
-        let created =
-            cluster.plait(&["sql", "n2", "-e", "CREATE TABLE IF NOT EXISTS t (id INT PRIMARY KEY)"]);
-        if created.code == Some(0) { Ok(true) } else { Err(format!("{started}\n{created}")) }
-    });
-    is_in_time.then_some(cluster)
-}
-
 #[test]
 fn a_node_alone_neither_writes_nor_reads() {
     if !need::program("mariadb") {
@@ -183,16 +159,25 @@ fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
     if !need::program("mariadb") {
         return;
     }
-    let mut cluster = (0..5).find_map(|_| before_bad_entry()).expect("a start takes fewer than 16 entries");
+    let mut cluster = Cluster::new("bad-entry");
+    cluster.plant("LargeOperationPanics");
+    cluster.start();
     let log = std::fs::read_to_string(cluster.dir().join("logs/n1.log")).unwrap_or_default();
-    if !need::met("zoo", log.contains("PLAIT_ZOO=ApplyPanics"), "is not built into plait-node (feature zoo)")
-    {
+    if !need::met(
+        "zoo",
+        log.contains("PLAIT_ZOO=LargeOperationPanics"),
+        "is not built into plait-node (feature zoo)",
+    ) {
         return;
     }
     let mut session = Session::open(&cluster, 2);
-    let acknowledged =
-        (0..500).take_while(|id| session.run(&format!("INSERT INTO t VALUES ({id})")).is_ok()).count();
-    assert!(acknowledged < 500, "no entry ended n2");
+    session.rows("CREATE TABLE t (id INT PRIMARY KEY, v TEXT)");
+    let acknowledged = 5;
+    for id in 1..=acknowledged {
+        session.rows(&format!("INSERT INTO t VALUES ({id}, 'small')"));
+    }
+    let answer = session.run("INSERT INTO t VALUES (0, REPEAT('large', 2000))");
+    assert!(!answer.is_ok(), "the entry has not ended n2");
 
     // Restarts each node until it stays up. The last node may never learn that the entry is committed, because
     // the other two no longer take part.
@@ -225,10 +210,7 @@ fn an_entry_that_no_node_can_apply_is_named_and_nothing_is_lost() {
     cluster.whole();
     let mut session = Session::open(&cluster, 3);
     let there: usize = session.rows("SELECT COUNT(*) FROM t")[0].parse().expect("a number");
-    assert!(
-        (acknowledged..=acknowledged + 1).contains(&there),
-        "{there} rows of {acknowledged} acknowledged"
-    );
+    assert_eq!(there, acknowledged + 1, "the large row was committed too");
     cluster.down();
 }
 

@@ -1,6 +1,7 @@
 //! Transactions, with MariaDB as the judge: several sessions take turns on one node of Plait and on a real MariaDB. After
 //! each statement both must agree on who waits, who has failed, and what was read.
 
+mod generated;
 mod recorded;
 mod seats;
 mod seeded;

@@ -58,7 +58,8 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ("plait-aim", &["plait-proto", "plait-wire"]),
     ("plait-words", &["plait-load"]),
     ("plait-scenario", &["plait-base", "plait-load", "plait-wire", "plait-words"]),
-    ("plait-explore", &["plait-play", "plait-scenario", "plait-words"]),
+    ("plait-explore", &["plait-base", "plait-play", "plait-scenario", "plait-words"]),
+    ("plait-generate", &["plait-base", "plait-explore", "plait-play", "plait-scenario", "plait-words"]),
     ("plait-lesson", &["plait-story", "plait-words"]),
     (
         "plait-play",
@@ -199,6 +200,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-chaos",
         &[
             "plait-explore",
+            "plait-generate",
             "plait-scenario",
             "plait-trial",
             "plait-base",
@@ -226,7 +228,9 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-proto",
             "plait-client",
             "plait-chaos",
+            "plait-generate",
             "plait-report",
+            "plait-scenario",
         ],
     ),
 ];

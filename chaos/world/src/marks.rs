@@ -5,6 +5,8 @@
 //! change to the plan or to the nodes has then silently removed that situation from the tests.
 //! A mark does not say whether a run is correct. The `invariant`s decide that.
 
+pub use plait_base::rare::Site;
+
 macro_rules! marks {
     ($($(#[doc = $doc:literal])* $mark:ident => $name:literal),* $(,)?) => {
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]

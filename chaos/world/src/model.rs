@@ -7,12 +7,13 @@
 mod cache;
 mod files;
 mod scripts;
+mod silent;
 mod sql;
 
 use crate::invariant::Judge;
 use crate::plan::{LoadPlan, Plan};
 use crate::workload::{At, End, Form, Load, Next, Run, Writes};
-use plait_base::{Draws, Index, Room, Slot, Term};
+use plait_base::{BootEpoch, Draws, Index, Room, Slot, Term};
 use plait_replica::cache::JournalEntry;
 use plait_replica::reference::{AppliedOp, Reference};
 use plait_replica::tree::Ino;
@@ -50,14 +51,32 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// The faults that any node has had during a connection, or shortly before it. They justify errors.
+/// The excuses that were in force during one request, and its times.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Causes {
-    /// True after any fault, and while a node recovers.
-    pub fault: bool,
+    /// True if a fault has kept the request's node from the leader or from a majority, or has made the request late.
+    pub outage: bool,
+    /// True if any node or link had a fault. It is set only if the request [needs all nodes](Model::needs_peers).
+    pub peer_fault: bool,
+    /// True if a disk could refuse a file's content. It too is set only for such a request.
+    pub disk_error: bool,
+    /// True if the request's node was short of memory.
     pub low_memory: bool,
-    /// True if a disk was small or full, or has refused a checkpoint or a file's content.
+    /// True if a disk was small, or a report on it could still count, and the request [needs space](Model::needs_space).
     pub low_disk: bool,
+    pub asked_ns: u64,
+    pub answered_ns: u64,
+}
+
+impl Causes {
+    pub fn has_excuse(&self) -> bool {
+        self.outage || self.peer_fault || self.disk_error || self.low_memory || self.low_disk
+    }
+
+    /// Returns whether the request has taken so long on a clock that may run 3 % fast.
+    pub fn has_waited(&self, ms: u64) -> bool {
+        self.answered_ns.saturating_sub(self.asked_ns) >= ms.saturating_mul(970_000)
+    }
 }
 
 /// An operation of a committed entry.
@@ -65,6 +84,13 @@ pub struct Commit<'a> {
     pub op: &'a AppliedOp,
     /// The request for which it was proposed; `None` if that is not this model's, and for the cache's batches.
     pub request: Option<RequestId>,
+}
+
+/// An answer's claim that so many followers have an entry on their disks.
+pub struct CopyCount {
+    pub index: Index,
+    pub term: Term,
+    pub followers: usize,
 }
 
 /// What ends a request early, as with MySQL's KILL.
@@ -103,11 +129,32 @@ pub trait Model {
         false
     }
 
+    /// Returns whether a request's answer depends on each node, and not only on a majority.
+    fn needs_peers(&self, _id: RequestId) -> bool {
+        false
+    }
+
+    /// Returns whether a small disk may refuse a request.
+    fn needs_space(&self, _id: RequestId) -> bool {
+        true
+    }
+
+    /// Checks that nothing is overdue. `calm_ns` is the time since the last call, or 0 if a fault could cause delays in it.
+    fn time_passed(&mut self, _now_ns: u64, _calm_ns: u64) -> Result<(), String> {
+        Ok(())
+    }
+
+    /// Notes that a leader has had no frame from a node for the whole `lock_timeout`, so that it may take its locks.
+    fn fell_silent(&mut self, _slot: Slot) {}
+
+    /// Notes that a node's process has ended.
+    fn died(&mut self, _slot: Slot, _epoch: BootEpoch) {}
+
     /// Notes that the node has taken the request. It must see all that was acknowledged before.
     fn arrived(&mut self, id: RequestId);
 
     /// Follows the journal of a node's cache, if the model [needs the primary](Self::needs_primary).
-    fn cache_ran(&mut self, _id: Option<RequestId>, _entry: JournalEntry) -> Result<(), String> {
+    fn cache_ran(&mut self, _slot: Slot, _id: Option<RequestId>, _entry: JournalEntry) -> Result<(), String> {
         Ok(())
     }
 
@@ -116,6 +163,11 @@ pub trait Model {
 
     /// Checks an answer. The operations that it acknowledges have been passed to `committed` before.
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String>;
+
+    /// Returns the claims of the last answer, which the world compares with the disks.
+    fn take_copy_counts(&mut self) -> Vec<CopyCount> {
+        Vec::new()
+    }
 
     /// The newest entry of the log whose changes some answer has shown.
     fn shown(&self) -> Option<(Room, Index)> {

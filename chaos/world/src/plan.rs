@@ -8,21 +8,26 @@ mod attributes;
 mod bad;
 mod bookings;
 mod checkpoints;
+mod contents;
 mod draw;
 pub mod fields;
 pub(crate) mod floods;
+mod forced;
 mod laggards;
 mod models;
 mod names;
 mod recoveries;
+mod settings;
 mod written;
 
 pub use bad::BadPlan;
 pub use draw::{PROFILES, draw, draw_plain};
+pub use settings::SettingsPlan;
 
 use plait_base::Slot;
 use plait_replica::Limits;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The profile that has the faults of an operator, and the marks that only these faults reach.
@@ -170,7 +175,7 @@ pub struct LimitsPlan {
     /// If set, the number of a node's proposals that may wait for a verdict.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proposals_max: Option<usize>,
-    /// If set beside `proposals_max`, the share of a node's steps in which that limit counts as reached.
+    /// If set beside `proposals_max`, the same as `ProposalRefused` in `forced`. Only older plans have it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub busy_per_mille: Option<u64>,
     /// If set, each node's budget for its memory. Only the fault `low_memory` uses any of it.
@@ -179,6 +184,11 @@ pub struct LimitsPlan {
     /// If false, transactions do not wait for the locked rows of other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub row_queues: Option<bool>,
+    /// The [rare paths](plait_base::rare) that are forced, each with its probability in thousandths.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub forced: BTreeMap<String, u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings: Option<SettingsPlan>,
 }
 
 /// Default for older plans, in which the whole log is in memory.
@@ -219,6 +229,8 @@ impl LimitsPlan {
             busy_per_mille: None,
             budget_bytes: None,
             row_queues: None,
+            forced: BTreeMap::new(),
+            settings: None,
         }
     }
 
@@ -252,6 +264,9 @@ impl LimitsPlan {
         limits.proposals_max = self.proposals_max.unwrap_or(limits.proposals_max);
         limits.store.id_block = self.id_block;
         limits.store.tombstone_seqnos_max = self.tombstone_seqnos_max;
+        if let Some(settings) = &self.settings {
+            settings.apply(&mut limits);
+        }
         limits
     }
 }

@@ -8,6 +8,7 @@ use crate::world::diagram::Diagram;
 use crate::world::story::{Level, Line};
 use crate::world::{Counts, Options, World};
 use crate::zoo::{self, Bug};
+use plait_base::rare::Site;
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -68,6 +69,8 @@ pub struct Report {
     pub counts: Counts,
     /// The coverage marks that the run has reached.
     pub marks: Marks,
+    /// The names of the [rare paths](plait_base::rare) that the nodes have taken.
+    pub rare_paths: Vec<&'static str>,
     /// Number of faults that had an effect, for each kind of fault.
     pub faults_in_effect: Vec<u32>,
     /// How often a fault struck at each named point of the protocol.
@@ -241,6 +244,7 @@ pub fn run_driven(
         weakness: weakness(attempts, &counts, effects),
         counts,
         marks: world.marks,
+        rare_paths: world.forcing.reached().map(Site::name).collect(),
         faults_in_effect,
         at_point: world.at_point,
         hash: world.trace.as_ref().map(|t| t.hash()),

@@ -44,6 +44,8 @@ pub enum Bug {
 
 /// Name of the check that judges whole histories.
 const HISTORY: &str = "history";
+/// Name of the check that compares a generated scenario with its serial runs.
+const SERIAL: &str = "serial";
 
 impl Bug {
     pub fn all() -> Vec<Bug> {
@@ -95,9 +97,8 @@ impl Bug {
             Bug::World(WorldBug::NoSync) => &["ack"],
             Bug::World(WorldBug::ClockStandsStill | WorldBug::ClockReadBefore) => &["lease"],
             Bug::Order(bug) => match bug {
-                O::AckBeforeSync | O::HeldAcknowledged | O::AckBeforeSecondSync | O::AckBeforeApply => {
-                    &["ack"]
-                }
+                O::AckBeforeSync | O::HeldAcknowledged | O::AckBeforeSecondSync => &["promise", "ack"],
+                O::AckBeforeApply => &["ack"],
                 O::AckBeforeStable | O::ReadNotHeld | O::LeaderReadsFreely | O::IndexNotAwaited => {
                     &["ledger", "linear", "count", "fresh", HISTORY]
                 }
@@ -119,7 +120,7 @@ impl Bug {
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
                 // a committed entry is missing.
                 O::WipedVotes => &["leader", "commit", "ack", "ledger", "panic", "reseed"],
-                O::VoteForgotten => &["leader"],
+                O::VoteForgotten => &["promise", "leader"],
                 O::DuplicateApplied => &["chain"],
                 O::MiddleCutAsTail | O::MarkedEndCut => &["commit", "ack", "ledger", "panic", "reseed"],
                 O::ProbeSkipsLog => &["probe"],
@@ -140,17 +141,22 @@ impl Bug {
                 | O::LogCutAfterOffer
                 | O::LogCutUnderTransfer => &["recovery"],
                 O::PinnedApart => &["chain", "count", "panic", "reseed", "ack", "ledger"],
-                O::ApplyPanics => &["panic"],
+                O::ApplyPanics | O::LargeOperationPanics => &["panic"],
+                O::VoteBeforeSync | O::TermBeforeSync | O::CommittedCountsAsStored => &["promise"],
                 // The flipped bit may be in a term, a vote, an index or a client's data.
                 O::FrameNotChecked => &[
                     "chain", "panic", "refused", "reseed", "commit", "leader", "ack", "ledger", "lease",
-                    "total", "count", "live",
+                    "total", "count", "live", "promise",
                 ],
-                O::FailedWriteTaken => &["ack", "commit", "ledger", "panic", "open", "reseed"],
+                O::FailedWriteTaken => &["promise", "ack", "commit", "ledger", "panic", "open", "reseed"],
             },
             Bug::Cache(cache::Bug::LossNotCounted) => &["loss"],
             Bug::Cache(cache::Bug::HalfTransaction) => &["outcome"],
+            Bug::Cache(cache::Bug::LeftOrdersOvertaken) => &["state", "model", "chain", "panic"],
+            Bug::Files(files::Bug::RefusalCountsAsCopy | files::Bug::OneSyncKeepsAll) => &["promise"],
             Bug::Cache(cache::Bug::ImportForgetsExpiry) => &["state"],
+            Bug::Cache(cache::Bug::WaitCountsTwo) => &["promise"],
+            Bug::Cache(bug) if needs_cache_model(bug) => &["model"],
             // A node may also detect that a change cannot be applied to its keys.
             Bug::Cache(_) => &["cache", "panic", HISTORY],
             Bug::Files(
@@ -167,7 +173,15 @@ impl Bug {
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
             Bug::Files(files::Bug::SleepCountsAsSilence | files::Bug::ProofEndsNewerLocks) => &["silence"],
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
-            Bug::Files(files::Bug::OwnerWithoutNode | files::Bug::AppendAtOldEnd) => &["model"],
+            Bug::Files(
+                files::Bug::OwnerWithoutNode
+                | files::Bug::LockWaiterForgotten
+                | files::Bug::InterruptIgnored
+                | files::Bug::HeardNodeLosesLocks
+                | files::Bug::SilentNodeKeepsLocks
+                | files::Bug::AppendAtOldEnd,
+            ) => &["model"],
+            Bug::Files(files::Bug::ContentOnOneDisk | files::Bug::SingleSkipsDisk) => &["promise", "files"],
             Bug::Files(_) => &["files"],
             Bug::Store(bug) => checks_of_store(bug),
         }
@@ -212,6 +226,7 @@ impl Bug {
             )
             | Bug::Files(files::Bug::EndedLockWrites) => "failover",
             Bug::Files(files::Bug::CachedBeyondLease | files::Bug::KernelNotAwaited) => "attributes",
+            Bug::Files(files::Bug::RefusalCountsAsCopy | files::Bug::OneSyncKeepsAll) => "contents",
             Bug::Files(files::Bug::MergeOverwrites | files::Bug::PackRemovedBeforeSync) => "contents",
             Bug::Store(
                 store::Bug::IdsInterleaved
@@ -220,10 +235,18 @@ impl Bug {
                 | store::Bug::DeadlockUnseen,
             ) => "queues",
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
-            Bug::Files(files::Bug::OwnerWithoutNode | files::Bug::AppendAtOldEnd) => "files-model",
+            Bug::Files(
+                files::Bug::OwnerWithoutNode
+                | files::Bug::LockWaiterForgotten
+                | files::Bug::InterruptIgnored
+                | files::Bug::HeardNodeLosesLocks
+                | files::Bug::SilentNodeKeepsLocks
+                | files::Bug::AppendAtOldEnd,
+            ) => "files-model",
             Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",
             Bug::Store(store::Bug::AgreedByTwo) => "upgrades",
-            Bug::Cache(cache::Bug::ImportForgetsExpiry) => "cache-model",
+            Bug::Cache(bug) if needs_cache_model(bug) => "cache-model",
+            Bug::Order(order::Bug::LargeOperationPanics) => "cache-model",
             Bug::Order(order::Bug::TailNotRewritten)
             | Bug::Store(store::Bug::DenseBlocksOverlap)
             | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
@@ -255,6 +278,16 @@ impl Bug {
                 | store::Bug::ResetKeepsTransaction
                 | store::Bug::SnapshotMovesPastScan
                 | store::Bug::SavepointKeepsRewrite
+                | store::Bug::AlterForgetsValues
+                | store::Bug::MemoryWaitKeepsWrites
+                | store::Bug::WaiterTakenForVictim
+                | store::Bug::GetLockDoesNotWait
+                | store::Bug::TableWaiterForgotten
+                | store::Bug::HeldLockFreed
+                | store::Bug::AbandonedLockStays
+                | store::Bug::VerdictForgotten
+                | store::Bug::SmallDiskRemembered
+                | store::Bug::PeerDownEndsSessions
                 | store::Bug::ImplicitCommitDenied
                 | store::Bug::PreparationTakenForCommit
                 | store::Bug::ExpiredStatementStays,
@@ -268,10 +301,34 @@ impl Bug {
         matches!(self, Bug::Store(store::Bug::HashOrder | store::Bug::ClockRead))
     }
 
+    /// True if this bug is searched for with generated scenarios, and not with plans.
+    pub fn needs_scenarios(self) -> bool {
+        self.is_seen_by(SERIAL)
+    }
+
     /// True if this build contains the bug.
     pub fn built(self) -> bool {
         matches!(self, Bug::World(_)) || cfg!(feature = "zoo")
     }
+}
+
+fn needs_cache_model(bug: cache::Bug) -> bool {
+    use cache::Bug as C;
+    matches!(
+        bug,
+        C::ImportForgetsExpiry
+            | C::BlockedNotWoken
+            | C::LeftOrdersOvertaken
+            | C::RollbackKeepsDatabase
+            | C::NewestWokenFirst
+            | C::TimeOutTooEarly
+            | C::TimeOutTooLate
+            | C::ExpiredKeyStays
+            | C::WatchMissesExpiry
+            | C::WatchStaysDirty
+            | C::WaitCountsTwo
+            | C::FullCacheRefusesAll
+    )
 }
 
 fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
@@ -297,7 +354,7 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::RemovalNotExported => &["checkpoint"],
         S::GrowthNotCertified => &["memory"],
         // The node gives another verdict than the others, or its count falls below zero.
-        S::ImportForgetsIndexes | S::ImportForgetsDefaults => &["chain", "panic", "memory"],
+        S::ImportForgetsIndexes | S::ImportForgetsDefaults => &["chain", "panic", "memory", "state"],
         S::EditNotCertified | S::RenameHalfDone => &["objects"],
         S::AgreedByTwo => &["refused"],
         S::NewRowPassedOver => &["missed", "gaps"],
@@ -314,10 +371,28 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         | S::ResetKeepsTransaction
         | S::SnapshotMovesPastScan
         | S::SavepointKeepsRewrite
+        | S::MemoryWaitKeepsWrites
+        | S::WaiterTakenForVictim
+        | S::GetLockDoesNotWait
+        | S::TableWaiterForgotten
+        | S::HeldLockFreed
+        | S::AbandonedLockStays
+        | S::VerdictForgotten
+        | S::SmallDiskRemembered
         | S::ImplicitCommitDenied
         | S::PreparationTakenForCommit
         | S::ExpiredStatementStays => &["model"],
+        S::AlterForgetsValues => &["model", "chain"],
+        S::IntoLocksOneNode
+        | S::SnapshotStuckBeforeLock
+        | S::ViewNotLocked
+        | S::CallUsesUpLevel
+        | S::AttemptKeepsRowCount => &[SERIAL, "error 1213"],
+        S::UnpublishedReleaseMissed => &[SERIAL, "invariant"],
+        S::PeerDownEndsSessions => &["cause"],
         S::ReplayBlind => &["total"],
+        S::ReplaySkipsStatements => &["total", "ledger", "model"],
+        S::ImportForgetsDeletes => &["state"],
         S::RefusedKeepsResult => &["outcome"],
         S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],
     }

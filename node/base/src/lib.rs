@@ -20,6 +20,7 @@ pub mod lexer;
 pub mod map;
 pub mod outcome;
 pub mod outlined;
+pub mod rare;
 pub mod reach;
 pub mod risk;
 pub mod room;

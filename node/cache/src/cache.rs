@@ -25,6 +25,7 @@ use crate::server::KeysPosition;
 use crate::value::{Blob, Hashing};
 use crate::zoo::{self, Bug};
 use loss::Undecided;
+use plait_base::rare::{self, Site};
 use plait_base::room::{Checkpointed, Chunk, Place, Replicated};
 use plait_base::{Bytes, Index, Mono, ProposalId, Reader, Seqno, SetHash, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
@@ -368,6 +369,7 @@ impl Cache {
         (lead.due, lead.open_bytes) = (None, 0);
         lead.batches.clear();
         lead.holds_wave = false;
+        rare::mark(Site::CacheWaveUndone);
         self.note_undecided(term, &open);
         for wave in open.into_iter().rev() {
             if !zoo::on(Bug::DeposedKeepsChanges) {
@@ -442,6 +444,7 @@ impl Cache {
                 break;
             }
             if *budget == 0 {
+                rare::mark(Site::CacheWavePaused);
                 return false;
             }
             let rest = &effects[*at..];

@@ -63,6 +63,8 @@ pub struct Client {
     /// Number of the wave (group of changes) that contains the client's last write; 0 if the client has not
     /// written.
     pub(crate) last_write: u64,
+    /// The first time at which a watched key expires, in ms since 1970.
+    pub(crate) watch_expires: Option<u64>,
     /// Size in bytes of the answers passed on for sending. Reset when the client has read all its answers.
     pub(crate) unread: usize,
     /// The most that an answer may take in this turn.
@@ -195,6 +197,7 @@ impl Client {
             queued: None,
             async_writes: Vec::new(),
             last_write: 0,
+            watch_expires: None,
             unread: 0,
             must_read: false,
             watched: BTreeSet::new(),

@@ -238,6 +238,7 @@ impl Server {
     pub fn close(&mut self, cache: &mut Cache, id: u64) {
         self.moved.remove(&id);
         if let Some(mut client) = self.clients.remove(&id) {
+            self.record(|| JournalEntry::Closed { client: id });
             self.forget(cache, &mut client);
             self.scripts.keep(client);
         }
@@ -334,6 +335,7 @@ impl Server {
             // `time` is old after a long script, so the next command must not run with it.
             *budget = 0;
         }
+        self.record(|| JournalEntry::Round { at: now.mono, role, position: cache.position(), time });
         if role == Role::Primary && !self.is_paused() {
             self.expire_keys(cache, time, budget);
             self.make_room(cache, time, self.config.maxmemory);
@@ -565,7 +567,8 @@ impl Server {
         if row.has(flag::WRITE) {
             self.check_writes(role)?;
         }
-        if row.has(flag::GROWS) && self.is_full {
+        let is_overcautious = zoo::on(Bug::FullCacheRefusesAll) && row.has(flag::READ | flag::WRITE);
+        if (row.has(flag::GROWS) || is_overcautious) && self.is_full {
             return Err(self.out_of_memory());
         }
         Ok(row)
@@ -588,6 +591,7 @@ impl Server {
         for db in 0..DATABASES {
             while *budget > 0
                 && self.config.expires
+                && !zoo::on(Bug::ExpiredKeyStays)
                 && let (_, Some((at, key))) = cache.keyspace().db(db).expiring()
                 && at <= now
             {

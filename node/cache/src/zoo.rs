@@ -37,4 +37,26 @@ plait_base::planted_bugs! {
     HalfTransaction,
     /// A node that loads a checkpoint or a snapshot drops the expiry times.
     ImportForgetsExpiry,
+    /// No write wakes a blocked command.
+    BlockedNotWoken,
+    /// A write wakes the client that has waited for the shortest time.
+    NewestWokenFirst,
+    /// A blocked command times out at once.
+    TimeOutTooEarly,
+    /// A blocked command times out only when no other one waits with a time-out.
+    TimeOutTooLate,
+    /// A key is removed after its expiry only if a command asks for it.
+    ExpiredKeyStays,
+    /// `EXEC` does not notice that a watched key has expired.
+    WatchMissesExpiry,
+    /// After one change of a watched key, `UNWATCH` and `DISCARD` no longer save the next transaction.
+    WatchStaysDirty,
+    /// `WAIT` counts two followers when one has the write.
+    WaitCountsTwo,
+    /// A full cache refuses reads and removals too.
+    FullCacheRefusesAll,
+    /// The batches that a slow step has not applied go behind those that were committed meanwhile.
+    LeftOrdersOvertaken,
+    /// A transaction that is rolled back keeps the effect of its `SELECT`.
+    RollbackKeepsDatabase,
 }

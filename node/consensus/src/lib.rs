@@ -43,4 +43,5 @@ pub use group::{Boot, Config, Effect, Image, Inside, LoggedEntry, OpenError, Rea
 pub use members::Members;
 pub use message::{Message, Sign};
 pub use proposals::{Proposal, Refusal};
+pub use raft::eraftpb::{Message as RaftMessage, MessageType};
 pub use verdicts::{Seen, Verdicts};

@@ -12,6 +12,7 @@
 //! When the deadline passes, the outcome is a definite *no* if the proposal was never sent, and *unknown*
 //! otherwise. An ordered proposal has a much later deadline, because it can no longer be lost.
 
+use plait_base::rare::{self, Site};
 use plait_base::{BootEpoch, Bytes, Mono, ProposalId, Reader, Room, Slot, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -164,6 +165,9 @@ impl Origin {
         if self.waiting.len() >= self.max {
             return Err(Refusal::TooMany { waiting: self.waiting.len(), max: self.max });
         }
+        if rare::forced(Site::ProposalRefused) {
+            return Err(Refusal::TooMany { waiting: self.waiting.len(), max: 0 });
+        }
         let counter = self.counters[room.at()] + 1;
         // Later proposals may overtake a large one. When the large proposal is applied, it must still be within the
         // window of the duplicate table.
@@ -201,7 +205,10 @@ impl Origin {
             let due = match waiting.stage {
                 Stage::New | Stage::Lost => true,
                 Stage::Sent(slot, in_term, at) => {
-                    slot != leader || in_term != term || now.since(at) > patience
+                    slot != leader
+                        || in_term != term
+                        || now.since(at) > patience
+                        || rare::forced(Site::ProposalResent)
                 }
                 Stage::Taken(slot, in_term) => slot != leader || in_term != term,
                 Stage::Ordered => false,

@@ -118,4 +118,12 @@ plait_base::planted_bugs! {
     SpaceNotTold,
     /// A start trusts the end of the log, which may be only in the page cache.
     TailNotRewritten,
+    /// A granted vote leaves before it is on disk.
+    VoteBeforeSync,
+    /// A node answers a heartbeat before the leader's term is on its disk.
+    TermBeforeSync,
+    /// A node reports committed entries as stored, although they are not on its disk yet.
+    CommittedCountsAsStored,
+    /// Applying an operation of more than 6,000 bytes crashes the process.
+    LargeOperationPanics,
 }

@@ -13,6 +13,7 @@ use crate::rows::{Extent, Held, Inode, LockKey, Name, Node, Offset, Place, Remov
 use crate::table::{AnyTable, Table};
 use crate::terms::Terms;
 use crate::zoo::{self, Bug};
+use plait_base::rare::{self, Site};
 use plait_base::room::{self, Replicated};
 use plait_base::{Bytes, Digest, Index, ProposalId, Seqno, Slot};
 use std::collections::{BTreeMap, VecDeque};
@@ -248,7 +249,8 @@ impl Tree {
 
     /// Notes that the contents of log entries up to and including `through` are durable in the chunk store.
     pub fn kept(&mut self, through: Index) {
-        while self.unkept.pop_front_if(|index| *index <= through).is_some() {}
+        while self.unkept.pop_front_if(|index| *index <= through || zoo::on(Bug::OneSyncKeepsAll)).is_some() {
+        }
     }
 
     /// All chunks that the tree refers to, in the order of their names.
@@ -372,7 +374,10 @@ impl Replicated for Tree {
         let answer = match self.run(&op, budget) {
             Ok(answer) => Ok(answer),
             Err(Stop::Refused(errno)) => Err(errno),
-            Err(Stop::Budget) => return None,
+            Err(Stop::Budget) => {
+                rare::mark(Site::FileChangePaused);
+                return None;
+            }
         };
         *budget = budget.saturating_sub(1);
         (self.progress, self.checked) = (0, false);

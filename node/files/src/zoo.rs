@@ -47,4 +47,16 @@ plait_base::planted_bugs! {
     ProofEndsNewerLocks,
     /// The owners of two locks are compared without their nodes.
     OwnerWithoutNode,
+    /// A request that waits for a lock is not proposed again when the lock is released.
+    LockWaiterForgotten,
+    /// A signal does not end the wait for a lock.
+    InterruptIgnored,
+    /// A leader ends the locks of all other nodes when one of them is silent.
+    HeardNodeLosesLocks,
+    /// A leader never releases the locks of a silent node.
+    SilentNodeKeepsLocks,
+    /// A peer's refusal of a chunk counts as its copy.
+    RefusalCountsAsCopy,
+    /// One sync lets the log go for all contents in it, also for those that are not synced yet.
+    OneSyncKeepsAll,
 }

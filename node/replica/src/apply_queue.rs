@@ -6,6 +6,7 @@
 //! Invariant: the log alone determines which operations are applied, their order and their verdicts. Nothing
 //! here depends on a clock, the proposer or a local limit.
 
+use plait_base::rare::{self, Site};
 use plait_base::room::{Checkpointed, Place, Replicated};
 use plait_base::{Bytes, Index, ProposalId, Room, Seqno, Slot, Term};
 use plait_consensus::zoo::{self, Bug};
@@ -119,9 +120,12 @@ impl<S: Replicated> ApplyQueue<S> {
                 Seen::Stale => None,
                 Seen::Before(bytes) if !zoo::on(Bug::DuplicateApplied) => Some(S::decode_verdict(bytes)),
                 _ => {
-                    if zoo::on(Bug::ApplyPanics) && entry.index.0.is_multiple_of(16) {
+                    if zoo::on(Bug::ApplyPanics) && entry.index.0.is_multiple_of(16)
+                        || zoo::on(Bug::LargeOperationPanics) && proposal.op.len() > 6000
+                    {
                         panic!("a planted bug: {} can't be applied", entry.index);
                     }
+                    *budget = rare::cut(Site::ApplyCut, *budget);
                     let verdict = self.state.apply(place, id, &proposal.op, budget)?;
                     if seen == Seen::New && !unnamed {
                         self.verdicts.record(id, S::encode_verdict(&verdict));

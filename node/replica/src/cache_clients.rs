@@ -14,6 +14,7 @@ use crate::event::Event;
 use crate::node::Replica;
 use crate::transfer::Message;
 use plait_base::Outlined;
+use plait_base::rare::{self, Site};
 use plait_base::room::Checkpointed;
 use plait_base::{Budget, Index, Mono, Now, ProposalId, Room, Slot, Term};
 use plait_cache::{Cache, Door, End, JournalEntry, OPEN_TIME_MAX, Pipeline, Role, Sent, Server, Then};
@@ -138,7 +139,7 @@ impl CacheClients {
             let asked = match &entry {
                 JournalEntry::Opened { client } => self.asked.get(client),
                 JournalEntry::Ran(run) => self.asked.get(&run.client),
-                JournalEntry::Removed { .. } => None,
+                _ => None,
             };
             journal.push((asked.and_then(|asked| asked.ticket), entry));
         }
@@ -414,7 +415,7 @@ impl Replica {
             return false;
         };
         server.hold_writes(match role {
-            Role::Primary if holds_all => Some(0),
+            Role::Primary if holds_all || rare::forced(Site::CacheWritesHeld) => Some(0),
             Role::Primary if clients.share.holds_large_writes(now.mono) => Some(LARGE_WRITE_BYTES),
             _ => None,
         });
@@ -452,7 +453,7 @@ impl Replica {
                 None => clients.asked.remove(&id),
             };
         }
-        let share = clients.share.budget(now.mono, limits.step_work_max);
+        let share = rare::cut(Site::CacheCommandsCut, clients.share.budget(now.mono, limits.step_work_max));
         let terms = Terms {
             now,
             mode: self.config.cache,

@@ -171,6 +171,9 @@ impl CacheRoom {
 
     /// Takes the keys back, with the results of the step and the orders that it has left.
     pub fn take_back(&mut self, mut lent: Lent) {
+        if zoo::on(Bug::LeftOrdersOvertaken) {
+            std::mem::swap(&mut lent.orders, &mut self.orders);
+        }
         lent.orders.append(&mut self.orders);
         (self.orders, self.first_lent) = (lent.orders, None);
         self.pins_made += lent.heads.len() as u64;

@@ -9,10 +9,13 @@
 
 use crate::api::{CacheInput, CacheMode};
 use crate::cache_room::Lent;
+use plait_base::rare::{self, Site};
 use plait_base::{Index, Mono, Now};
 use plait_cache::zoo::{self, Bug};
 use plait_cache::{Door, Loss, Pipeline, Role, Sent, Server};
 use std::time::Duration;
+
+const FORCED_DELAY: Duration = Duration::from_millis(4);
 
 /// Something that has happened to one client.
 pub(crate) enum Arrival {
@@ -109,6 +112,9 @@ impl CacheStep {
         cache.end_wave(now.mono, role != Role::Primary || is_next && server.waits_for(cache.wave()));
         if mode == CacheMode::Checked {
             self.results.ends = server.take_sleep();
+            if rare::forced(Site::CacheStepLate) {
+                self.results.ends.get_or_insert(now.mono + FORCED_DELAY);
+            }
         }
         self.results.sent = server.release(cache);
         if self.terms.hands_over && server.may_move_clients(cache) {
@@ -149,7 +155,7 @@ impl CacheStep {
             }
         }
         if may_apply(&self.server, &self.lent.cache, self.terms.leads) {
-            self.lent.obey(self.terms.budget);
+            self.lent.obey(rare::cut(Site::CacheApplyCut, self.terms.budget));
         }
     }
 

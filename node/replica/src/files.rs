@@ -18,6 +18,7 @@ use crate::reference::Observation;
 use crate::replies::Held;
 use contents::Contents;
 use locks::{LockWaits, Locking};
+use plait_base::rare::{self, Site};
 use plait_base::{BootEpoch, Bytes, Digest, Index, Mono, Now, ProposalId, Room, Seqno, Slot};
 use plait_consensus::Reads;
 use plait_files::{
@@ -132,8 +133,12 @@ impl Replica {
         let locks = matches!(request, Request::Change { change: Change::Lock { .. }, .. });
         let is_full = || self.tree().is_memory_full() || self.disk.headroom.is_full();
         if may_grow && is_full() || (may_grow || locks) && is_exhausted() {
+            rare::mark(Site::FileChangeRefused);
             self.tell(ticket, Reply::Files(Err(Errno::NoSpace)));
-        } else if self.holds_writers(now, Room::Files) || !self.files.held.is_empty() {
+        } else if self.holds_writers(now, Room::Files)
+            || !self.files.held.is_empty()
+            || rare::forced(Site::FileChangeHeld)
+        {
             self.files.held.push_back((ticket, request));
         } else {
             self.serve_files(now, ticket, request);
@@ -495,7 +500,9 @@ impl Replica {
         }
         let change = own_life.or_else(|| self.closed_files(now.mono)).or_else(|| self.dead_life());
         let change = change.or_else(|| {
-            let gone = |slot: &Slot| self.is_silent(*slot, now) && self.life_of(*slot) != 0;
+            let ends_all = plait_files::zoo::on(plait_files::zoo::Bug::HeardNodeLosesLocks)
+                && self.config.slot.others().any(|slot| self.is_silent(slot, now));
+            let gone = |slot: &Slot| (ends_all || self.is_silent(*slot, now)) && self.life_of(*slot) != 0;
             let slot = self.config.slot.others().find(gone)?;
             Some(Change::Ended { slot, life: self.life_of(slot) })
         });

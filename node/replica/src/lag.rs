@@ -125,6 +125,15 @@ impl Replica {
     pub(crate) fn lag_received(&mut self, now: Now, from: Slot, lags: bool, report: Option<SpaceReport>) {
         let until = now.mono + self.config.limits.tick * FORGOTTEN_TICKS;
         self.lag.others[from.at()] = if lags { until } else { now.mono };
+        if plait_store::zoo::on(plait_store::zoo::Bug::SmallDiskRemembered)
+            && self
+                .disk
+                .report_of(from, now.mono)
+                .zip(report)
+                .is_some_and(|(old, new)| old.capacity < new.capacity / 2)
+        {
+            return;
+        }
         self.disk.others[from.at()] = report.map(|report| (report, until));
     }
 

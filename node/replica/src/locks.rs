@@ -91,7 +91,9 @@ impl Replica {
     /// True if this node is the leader and has not heard from `slot` for a long time.
     pub(crate) fn is_silent(&self, slot: Slot, now: Now) -> bool {
         let silent = self.heard.listened(now).saturating_sub(self.heard.last[slot.at()]);
-        self.consensus.leads() && silent >= self.config.limits.lock_timeout
+        self.consensus.leads()
+            && silent >= self.config.limits.lock_timeout
+            && !zoo::on(Bug::SilentNodeKeepsLocks)
     }
 
     /// Takes the proof that a process has ended. Its lease ends now, and its locks at the leader's next tick.
@@ -110,7 +112,13 @@ impl Replica {
         if lock.slot != self.config.slot {
             return self.is_silent(lock.slot, now) || self.is_dead(lock.slot, lock.epoch);
         }
-        lock.epoch != self.consensus.epoch() || self.sessions.has_let_go(SessionId(lock.session), &lock.name)
+        if plait_store::zoo::on(plait_store::zoo::Bug::HeldLockFreed) && self.consensus.leader().is_none() {
+            return true;
+        }
+
+        let is_abandoned = self.sessions.has_let_go(SessionId(lock.session), &lock.name)
+            && !plait_store::zoo::on(plait_store::zoo::Bug::AbandonedLockStays);
+        lock.epoch != self.consensus.epoch() || is_abandoned
     }
 }
 

@@ -18,6 +18,7 @@ use crate::sessions::Sessions;
 use crate::tally_requests::{Adding, Reading};
 use crate::transfer::{Incoming, Prepared};
 use plait_base::Outlined;
+use plait_base::rare::{self, Site};
 use plait_base::room::Checkpointed;
 use plait_base::{Index, Lane, Mono, Now, Room, Seqno, Slot, Term, kv};
 use plait_consensus::zoo::{self, Bug};
@@ -105,10 +106,11 @@ impl Replica {
         };
         let (mut opened, mut consensus) = (None::<(Head, Rooms)>, None);
         for (generation, bytes) in &generations {
+            let is_read = opened.is_none();
             let mut load = || -> Result<(Index, Seqno), String> {
                 let head = Head::decode(bytes).map_err(|why| why.to_string())?;
                 let position = (head.index, head.seqno);
-                if opened.is_none() {
+                if is_read {
                     // Reading the log takes memory for a moment, so that comes before the rows.
                     let log = open_log(Some(&head));
                     let mut importer = Importer::new(settings.clone(), map_key, &rooms);
@@ -130,9 +132,8 @@ impl Replica {
             };
             match load() {
                 Ok((index, seqno)) => {
-                    // The rooms do not know what was removed before the position that they were loaded at.
-                    let is_current = opened.as_ref().is_some_and(|(head, _)| head.seqno == seqno);
-                    let weight = is_current.then(|| boot.kv.weight(*generation)).flatten();
+                    // A checkpoint that was not read may be damaged, so nothing is added to it.
+                    let weight = is_read.then(|| boot.kv.weight(*generation)).flatten();
                     checkpoints.found(*generation, index, seqno, weight);
                 }
                 Err(why) => {
@@ -220,6 +221,13 @@ impl Replica {
                 self.received(now, from, &bytes);
             }
             Input::Up { .. } => {}
+            Input::Down { peer }
+                if plait_store::zoo::on(plait_store::zoo::Bug::PeerDownEndsSessions)
+                    && self.consensus.leads() =>
+            {
+                self.consensus.peer_down(peer);
+                self.reset_sessions();
+            }
             Input::Down { peer } => self.consensus.peer_down(peer),
             Input::Dead { peer, epoch } => self.proved_dead(now, peer, epoch),
             Input::Persisted { token } => self.consensus.persisted(now, token),
@@ -471,7 +479,7 @@ impl Replica {
     fn collect(&mut self) {
         let last = self.rooms.last.seqno;
         let shared = self.oldest_export().map_or(last, |oldest| oldest.min(last));
-        let mut budget = self.config.limits.step_work_max;
+        let mut budget = rare::cut(Site::CollectCut, self.config.limits.step_work_max);
         let oldest = self.sessions.oldest_snapshot().map_or(shared, |oldest| oldest.min(shared));
         self.collecting = self.rooms.store.state.collect(oldest, &mut budget);
         self.rooms.cache.state.collect(shared, &mut budget);

@@ -9,6 +9,7 @@ use crate::apply_queue::Queue;
 use crate::event::Event;
 use crate::node::Replica;
 use plait_base::budget::Pressure;
+use plait_base::rare::{self, Site};
 use plait_base::{Now, Room, Seqno};
 use std::time::Duration;
 
@@ -134,6 +135,7 @@ impl Replica {
         let why = self.config.limits.budget.refusal(what, remedy);
         let message = format!("The session was ended, and its transaction was rolled back. {why}");
         if self.revoke_session(id, plait_sql::Error::Sql { code: 1041, state: "HY000", message }) {
+            rare::mark(Site::SessionEnded);
             self.event(Event::SessionEnded { session: id.0 });
         }
     }

@@ -9,7 +9,7 @@ use crate::apply_queue::{ApplyQueue, Outcome, Queue};
 use crate::node::{Replica, map_key};
 use crate::rooms::{Importer, Rooms};
 use plait_base::room::{Checkpointed, Replicated};
-use plait_base::{Bytes, Index, Now, ProposalId, Room, Seqno, Slot, Term};
+use plait_base::{Bytes, Digest, Index, Now, ProposalId, Room, Seqno, Slot, Term};
 use plait_cache::Cache;
 use plait_consensus::Proposal;
 use plait_files::{Answer, Errno, Tree};
@@ -39,6 +39,11 @@ pub enum RoomVerdict {
     Store(plait_store::Verdict),
     Cache,
     Files(Result<Answer, Errno>),
+}
+
+/// The last log entry that the checkpoint with this head contains; `None` if the head is damaged.
+pub fn checkpoint_index(head: &Bytes) -> Option<Index> {
+    crate::head::Head::decode(head).ok().map(|head| head.index)
 }
 
 pub struct Reference {
@@ -111,7 +116,10 @@ impl Reference {
         }
 
         match room {
-            Room::Store => Some(compare_rows(&mut node.rooms.store, &mut self.rooms.store, at.seqno)),
+            Room::Store => {
+                let rows = compare_rows(&mut node.rooms.store, &mut self.rooms.store, at.seqno);
+                Some(rows.and_then(|()| node.rooms.store.state.check_derived(self.store())))
+            }
             Room::Files => Some(compare_rows(&mut node.rooms.files, &mut self.rooms.files, at.seqno)),
             Room::Cache => {
                 let state = &node.rooms.cache.state;
@@ -127,6 +135,18 @@ impl Replica {
     /// Makes the node refuse its clients' proposals as if others had used up its limit, or ends that.
     pub fn refuse_proposals(&mut self, refuses: bool) {
         self.consensus.limit_proposals(if refuses { 0 } else { self.config.limits.proposals_max });
+    }
+
+    /// The last entry that the files have applied, and the last one whose contents they no longer need from the log.
+    pub fn contents_positions(&self) -> (Index, Index) {
+        let applied = self.consensus.applied_in(Room::Files);
+        let needed = self.rooms.files.state.needs_log_from();
+        (applied, needed.map_or(applied, |needed| applied.min(Index(needed.0 - 1))))
+    }
+
+    /// Returns whether a file of this node has the chunk.
+    pub fn uses_chunk(&self, name: &Digest) -> bool {
+        self.rooms.files.state.chunk(name).is_some()
     }
 
     /// The last entry that a read under this node's lease would see now; `None` if it may serve no such read.

@@ -11,6 +11,7 @@ use crate::event::Event;
 use crate::locks::OWN_SESSION;
 use crate::node::Replica;
 use crate::replies::{Held, NO_LEADER};
+use plait_base::rare::{self, Site};
 use plait_base::{Index, Mono, Now, Outcome, ProposalId, Room, Seqno};
 use plait_consensus::Reads;
 use plait_consensus::zoo::{self, Bug};
@@ -343,6 +344,9 @@ impl Replica {
         if self.config.reads() == Reads::Index && self.refused_entry.is_none() {
             may_read = if caught_up { Ok(()) } else { Err(NO_INDEX.to_owned()) };
             lease_wait = Duration::ZERO;
+        }
+        if !lease_wait.is_zero() && may_read.is_ok() && rare::forced(Site::LeaseMissed) {
+            may_read = Err("the simulator has hidden its lease".to_owned());
         }
         let locks = self.local.queues.counters();
         let status = || {

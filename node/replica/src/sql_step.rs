@@ -56,6 +56,9 @@ pub(crate) struct Deferred {
 
 /// Looks up whether a proposal was applied; see [`Context::verdict`].
 pub(crate) fn verdict(verdicts: &Verdicts, id: plait_base::ProposalId) -> Option<bool> {
+    if plait_store::zoo::on(plait_store::zoo::Bug::VerdictForgotten) {
+        return None;
+    }
     let Seen::Before(bytes) = verdicts.seen(id) else { return None };
     Verdict::decode(&bytes).ok().map(|verdict| matches!(verdict, Verdict::Done { .. }))
 }

@@ -13,6 +13,7 @@ use crate::head::Head;
 use crate::mail::Frame;
 use crate::node::{Replica, local, map_key};
 use crate::rooms::{Importer, Mark, Position, Rooms};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Index, Lane, Mono, Now, Reader, Seqno, Slot, Term, Writer, codec, kv};
 use plait_consensus::zoo::{self, Bug};
 
@@ -201,6 +202,9 @@ impl Replica {
 
     fn snapshot_fetch(&mut self, now: Now, from: Slot, index: Index, cursor: &Bytes) {
         self.consensus.snapshot_fetched(now, from);
+        if rare::forced(Site::SnapshotReleased) {
+            self.release_prepared();
+        }
         // No transfer begins if the log no longer joins on to the snapshot.
         let is_useful = !cursor.is_empty() || index.next() >= self.consensus.first_index();
         let Some(prepared) =
@@ -222,6 +226,11 @@ impl Replica {
         prepared.sent_to = chunk.next.is_none().then_some(from);
         if chunk.next.is_none() {
             self.counters.snapshots_sent += 1;
+        }
+        if rare::forced(Site::StrayChunkSent) {
+            // An older snapshot had no rows between these two cursors.
+            let chunk = encode_chunk(&[], chunk.next.as_deref(), &Bytes::new());
+            self.transfer(from, Message::Chunk { index: Index(index.0 - 1), cursor: cursor.clone(), chunk });
         }
         self.transfer(from, Message::Chunk { index, cursor: cursor.clone(), chunk: bytes });
     }
@@ -258,7 +267,10 @@ impl Replica {
         }
         // The snapshot needs a free storage location, and the kernel's cache of the files must have expired. Keep the
         // offer, because the next one would not come soon.
-        if self.checkpoints.is_busy() || !self.files.kernel.is_empty(now.mono) {
+        if self.checkpoints.is_busy()
+            || !self.files.kernel.is_empty(now.mono)
+            || rare::forced(Site::SnapshotOfferKept)
+        {
             self.offer = Some((from, index));
             return;
         }
@@ -302,6 +314,7 @@ impl Replica {
 
     fn snapshot_chunk(&mut self, now: Now, from: Slot, index: Index, cursor: &Bytes, chunk: &Bytes) {
         let Some(incoming) = self.incoming.as_mut().filter(|i| i.from == from && i.index == index) else {
+            rare::mark(Site::StrayChunkIgnored);
             return;
         };
         if incoming.cursor != *cursor || incoming.then.is_some() || incoming.stage != Stage::Fetching {

@@ -434,7 +434,7 @@ impl Session {
                     job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
                     Flow::Continue
                 }
-                Err(Error::SchemaChanged { .. }) if tries_left > 0 => {
+                Err(error) if tries_left > 0 && definitions::is_outdated(&alter, &error) => {
                     self.alter(job, store, ctx, alter, tries_left - 1)
                 }
                 Err(Error::SchemaChanged { table }) => Flow::Fail(Error::SchemaChanged {

@@ -11,7 +11,7 @@ use crate::bind::Reach;
 use crate::bind::cluster::Asks;
 use crate::bind::write::Effect;
 use crate::execute::Stop;
-use crate::parse::syntax::What;
+use crate::parse::syntax::{Receiver, What};
 use crate::program::Interpreter;
 use crate::script::Control;
 use crate::session::Context;
@@ -78,8 +78,18 @@ impl Statement {
         matches!(&self.task, Task::Rows(parsed) if matches!(parsed.syntax.what, What::Select(..)))
     }
 
+    pub fn is_select_into(&self) -> bool {
+        let Task::Rows(parsed) = &self.task else { return false };
+        matches!(parsed.syntax.what, What::Select(_, Receiver::Variables(_)))
+    }
+
     pub fn restart(&mut self) {
         self.run = None;
+    }
+
+    /// Returns whether the statement has begun to read or write rows.
+    pub fn is_running(&self) -> bool {
+        self.run.is_some()
     }
 
     /// Continues until the statement yields, needs ids, or has its result.

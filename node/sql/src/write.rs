@@ -17,6 +17,7 @@ use crate::function::Checks;
 use crate::program::Nested;
 use crate::session::env::Place;
 use crate::session::mode::SqlMode;
+use plait_base::rare::{self, Site};
 use plait_store::convert::{assign, implicit_default, now};
 use plait_store::txn::Found;
 use plait_store::zoo::{self, Bug};
@@ -240,7 +241,8 @@ impl RowWrite {
 
     /// The row that has the same value in a unique key as the prepared row, if that is not yet written.
     pub fn collision(&self, target: &Target, cx: &mut Cx<'_, '_>) -> Result<Option<(Vec<u8>, Found)>, Error> {
-        if self.stage != Stage::Write {
+        // A row that fails a CHECK gets that error, and changes no other row in its place.
+        if self.stage != Stage::Write || !target.table.info.meets_checks(&self.new) {
             return Ok(None);
         }
         let (info, (txn, store, _)) = (&target.table.info, cx.env.reader(&target.table));
@@ -416,6 +418,7 @@ impl RowWrite {
         }
         let (txn, store, budget) = cx.env.reader(&target.table);
         if !txn.cascade(store, budget)? {
+            rare::mark(Site::CascadePaused);
             return Err(Stop::Pause);
         }
         self.stage = Stage::After;

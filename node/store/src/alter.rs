@@ -29,14 +29,18 @@ use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::value::convert::Mode;
 use crate::value::{Datum, Value, convert};
 use crate::verdict::Verdict;
+use crate::zoo::{self, Bug};
 use crate::{catalogue, check, index, key, row};
 use plait_base::Seqno;
+use plait_base::rare::{self, Site};
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// A write of the cache or the files waits for one step at each hop. So a step with the usual budget takes only so many rows.
 const STEP_ROWS: u32 = 128;
 const ROW_WORK_MAX: u32 = 8;
+/// The first rules that admit an ALTER with the copies of a new column's default that the old layouts get.
+const LAYOUT_DEFAULTS_RULES: u16 = 5;
 
 /// How an ALTER treats stored rows. A node always uses the default. The log of an old disk format is applied
 /// with the rules under which it was written.
@@ -98,14 +102,32 @@ enum Built {
 }
 
 impl Way {
+    /// Planted bug `AlterForgetsValues`: empties the sets that detect duplicates.
+    fn forget_values(&mut self) {
+        let Way::InPlace(_, built) = self else { return };
+        for index in built {
+            if let Built::New { taken, .. } = index {
+                *taken = Packed::default();
+            }
+        }
+    }
+
     /// Like [`growth`](Way::growth) after the last row, with the new definition and the implied cells.
-    fn whole_growth(&self, old: &Table, def: &TableDef, reserved: u64) -> u64 {
+    fn whole_growth(&self, old: &Table, def: &TableDef, reserved: u64, rules: u16) -> u64 {
         let implied = match self {
             Way::InPlace(info, _) => old.implied_bytes_under(info).saturating_sub(old.implied_bytes()),
             Way::Copy(..) => 0,
         };
+        let defaults_bytes =
+            |info: &TableInfo| info.layouts.iter().map(|layout| layout.implied_bytes()).sum::<u64>();
+        let defaults = match self {
+            Way::InPlace(info, _) if rules >= LAYOUT_DEFAULTS_RULES => {
+                defaults_bytes(info).saturating_sub(defaults_bytes(old.info()))
+            }
+            _ => 0,
+        };
         let definition = def.memory_bytes().saturating_sub(old.info().def.memory_bytes());
-        self.growth(old, reserved) + implied + definition
+        self.growth(old, reserved) + implied + defaults + definition
     }
 
     /// The memory that the work so far takes beyond what the end of the alteration frees. `reserved` is already counted
@@ -156,6 +178,7 @@ impl Store {
             }
             Way::Copy(..) => alter.cells.is_none(),
         };
+        *budget = rare::cut(Site::AlterCut, *budget);
         let lo = from.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
         let (mut last, work): (Option<&[u8]>, _) = (None, (*budget / STEP_ROWS).clamp(1, ROW_WORK_MAX));
         for (key, entry) in table.rows.between((lo, Bound::Unbounded)) {
@@ -163,6 +186,10 @@ impl Store {
                 break;
             }
             if *budget == 0 {
+                rare::mark(Site::AlterPaused);
+                if zoo::on(Bug::AlterForgetsValues) {
+                    way.forget_values();
+                }
                 *from = last.map(Key::from).or_else(|| from.take());
                 *under_way = Some(altering);
                 return None;
@@ -197,11 +224,13 @@ impl Store {
             }
             if let Err(error) = done.and_then(|()| self.admit_growth(&def.name, way.growth(table, reserved)))
             {
+                rare::mark(Site::AlterRefused);
                 return Some(Err(error));
             }
         }
         if self.counts_derived()
-            && let Err(error) = self.admit_growth(&def.name, way.whole_growth(table, def, reserved))
+            && let Err(error) =
+                self.admit_growth(&def.name, way.whole_growth(table, def, reserved, self.rules))
         {
             return Some(Err(error));
         }

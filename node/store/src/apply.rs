@@ -25,6 +25,7 @@ use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
 use crate::{catalogue, index, key, lock_marks, op, row, zoo};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Digest, ProposalId, Seqno, Slot};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -145,6 +146,7 @@ impl Store {
             match &work.op {
                 Op::WriteSet(_) => {
                     if !self.write_set(work, id.slot, budget) {
+                        rare::mark(Site::WriteSetPaused);
                         return false;
                     }
                 }

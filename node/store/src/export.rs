@@ -329,8 +329,10 @@ impl Importer {
                 };
                 r.end()?;
                 Store::hash_in(&mut self.hash, &mut table.hash, key, value);
-                table.changed = table.changed.max(seqno);
                 let version = Version { seqno, body };
+                if version.is_row() || !crate::zoo::on(crate::zoo::Bug::ImportForgetsDeletes) {
+                    table.changed = table.changed.max(seqno);
+                }
                 let info = std::sync::Arc::clone(table.info());
                 let used = info.row(version).and_then(|row| used_id(&info, place, &row));
                 used.into_iter().for_each(|id| table.known.lift(class_of(id), id));

@@ -21,6 +21,7 @@ mod collation;
 mod collect;
 mod counters;
 mod definition;
+mod derived;
 pub mod error;
 mod estimate;
 pub mod export;

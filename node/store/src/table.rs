@@ -107,6 +107,11 @@ impl TableInfo {
         }
     }
 
+    /// Returns whether a row meets the table's CHECK conditions.
+    pub fn meets_checks(&self, row: &[Value]) -> bool {
+        self.conditions.hold(&self.def, &self.def.checks, row).is_ok()
+    }
+
     /// Checks whether a row is allowed in this table, without looking at other rows.
     pub(crate) fn admits(&self, row: &[Value]) -> Result<(), Error> {
         if self.is_view() {

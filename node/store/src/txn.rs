@@ -12,6 +12,7 @@ use crate::stored::Entry;
 use crate::table::{Table, TableId, TableInfo};
 use crate::zoo::{self, Bug};
 use crate::{key, names};
+use plait_base::rare::{self, Site};
 use plait_base::{Seqno, Sizing};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -525,7 +526,7 @@ impl Txn {
         let part = self.part(info);
         if !part.reads.contains_key(key) {
             part.reads.insert(key.to_vec(), at);
-            if part.reads.len() > READ_KEYS_MAX {
+            if part.reads.len() > READ_KEYS_MAX || rare::forced(Site::ReadKeysMerged) {
                 part.coarsen();
                 self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
             } else {

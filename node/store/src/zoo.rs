@@ -89,6 +89,10 @@ plait_base::planted_bugs! {
     SnapshotMovesPastScan,
     /// A rollback to a savepoint skips the rows that the transaction had written before it too.
     SavepointKeepsRewrite,
+    /// An ALTER that pauses forgets the values that its new unique index has so far.
+    AlterForgetsValues,
+    /// A statement that waits for memory keeps its writes, and then runs again.
+    MemoryWaitKeepsWrites,
     /// A transaction stays open with the writes of a statement whose answer was replaced by an error.
     ExpiredStatementStays,
     /// A statement that fails after its implicit commit tells the client to run the transaction again.
@@ -107,4 +111,36 @@ plait_base::planted_bugs! {
     SnapshotOlderThanLock,
     /// A transaction that has changed nothing commits, whatever has happened to its locks.
     ReaderNotCertified,
+    /// A statement that waits for a row of its own node is told that it is in a deadlock.
+    WaiterTakenForVictim,
+    /// `GET_LOCK` gives up at once, whatever its time-out is.
+    GetLockDoesNotWait,
+    /// A statement that waits for a locked table is not woken when the lock is released.
+    TableWaiterForgotten,
+    /// A node releases the named locks of its living sessions while it knows no leader.
+    HeldLockFreed,
+    /// A node keeps the named locks of a session that has ended.
+    AbandonedLockStays,
+    /// `WSREP_TRX_STATUS` never knows an outcome.
+    VerdictForgotten,
+    /// After a disk has got space again, its old report counts until that expires.
+    SmallDiskRemembered,
+    /// A leader closes the connections of its SQL clients when it loses one follower.
+    PeerDownEndsSessions,
+    /// The locks of `SELECT … INTO` hold only on its own node.
+    IntoLocksOneNode,
+    /// After `ROLLBACK TO` or a look at the catalogue, the snapshot silently stays older than a later lock.
+    SnapshotStuckBeforeLock,
+    /// `FOR UPDATE` locks nothing through a view that is evaluated on its own.
+    ViewNotLocked,
+    /// CALL uses up `SET TRANSACTION`, so the procedure's transaction has the session's level.
+    CallUsesUpLevel,
+    /// A statement that runs again reads the `ROW_COUNT()` of its own first attempt.
+    AttemptKeepsRowCount,
+    /// A session that finds a named lock taken while its release is being applied is never woken.
+    UnpublishedReleaseMissed,
+    /// A node that loads a checkpoint or a snapshot does not take a tombstone for a change of its table.
+    ImportForgetsDeletes,
+    /// A replay that begins again leaves out the statements that it has already run.
+    ReplaySkipsStatements,
 }

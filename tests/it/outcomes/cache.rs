@@ -17,8 +17,6 @@ use refusals::Refusal;
 
 /// A `quorum` and an `async` database.
 const DATABASES: [u8; 2] = [0, 1];
-/// A full share may get room by itself so often during its cases.
-const LAPSES_MAX: usize = 3;
 
 /// Loads the function. It also turns eviction off, which would remove acknowledged keys.
 pub fn prepare(cluster: &Cluster) {
@@ -33,7 +31,7 @@ pub fn run(cluster: &Cluster, refusal: &Refusal, coverage: Coverage) -> Result<(
     let primary = cluster.leader();
     let admin = Client::at(node_port(cluster, primary));
     let replicas = NODES.map(|node| Client::at(replica_port(cluster, node)));
-    let mut runner = Runner { cluster, refusal, primary, admin, replicas, lapses: 0 };
+    let mut runner = Runner { cluster, refusal, primary, admin, replicas };
 
     for database in DATABASES {
         case::reset(&mut runner.admin, database);
@@ -88,7 +86,6 @@ struct Runner<'a> {
     primary: u8,
     admin: Client,
     replicas: [Client; 3],
-    lapses: usize,
 }
 
 impl Runner<'_> {
@@ -103,20 +100,13 @@ impl Runner<'_> {
         (refusal.renew)(&mut self.admin);
         let attempt = case.send(&mut client, refusal.prelude);
 
-        // A checkpoint may have freed space since the ballast was refused. The case then runs again.
-        let has_lapsed = refusal.name == super::FULL_SHARE
-            && self.lapses < LAPSES_MAX
-            && *attempt.outcome() == law::Outcome::Acknowledged
-            && refusals::has_room(&mut self.admin);
-        let expected = if has_lapsed { &[law::ACKNOWLEDGED] } else { refusal.codes };
-
         // The replicas show a write to an `async` database once it is committed, and SAVE waits for that.
         self.admin.ok("SAVE");
         let stored = self.replicas.each_mut().map(|replica| case::read_state(replica, case.database));
 
         let mut checks = vec![
             law::check_stored(&stored, &attempt.allowed(initial)),
-            law::check_heard(attempt.outcome(), expected),
+            law::check_heard(attempt.outcome(), refusal.codes),
         ];
         if !refusal.spares_other_commands {
             checks.push(attempt.check_whole());
@@ -126,10 +116,6 @@ impl Runner<'_> {
         if stored.iter().any(|state| state != initial) {
             (refusal.suspend)(&mut self.admin);
             case::reset(&mut self.admin, case.database);
-        }
-        if has_lapsed {
-            self.lapses += 1;
-            self.run(case, initial, report);
         }
     }
 }

@@ -44,7 +44,7 @@ pub const SIMULATOR: Story = Story {
     commands: "chaos hunt --seeds 27..28 --bug ClockReadBefore --save plans, chaos replay plans, chaos regress plans, \
         chaos twin --seeds 1..2, chaos shrink --seed 27 --bug ClockReadBefore --runs 2, chaos report --seed 1, \
         chaos zoo --bug ClockReadBefore --ranges 1 --seeds 1, play --port 0, test ../s.plait, \
-        test --explore ../s.plait",
+        test --explore ../s.plait, chaos scenarios --seeds 1..2",
 };
 
 pub const LAB: Story = Story {

@@ -21,8 +21,10 @@ use std::collections::BTreeMap;
 /// Constants of the log's format (node/consensus/src/wal/record.rs).
 const MAGIC: &[u8; 4] = b"prec";
 const HEADER_BYTES: usize = 64;
-const ENTRY: u8 = 1;
-const BASE: u8 = 4;
+pub(super) const ENTRY: u8 = 1;
+pub(super) const HARD: u8 = 2;
+pub(super) const BOOT: u8 = 3;
+pub(super) const BASE: u8 = 4;
 const MARK: u8 = 5;
 
 #[derive(Debug, Default)]
@@ -44,17 +46,19 @@ struct DiskLog {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Record {
-    kind: u8,
-    index: u64,
-    term: u64,
+pub(super) struct Record {
+    pub kind: u8,
+    pub sequence: u64,
+    pub index: u64,
+    pub term: u64,
     /// The whole header. It contains the record's position and the checksum of the record before it. So if two headers
     /// are equal, the logs before them are equal too.
     header: [u8; HEADER_BYTES],
 }
 
 /// The records in one write to the log, at `offset` of its file. It may begin with the padding of a large record.
-fn records(offset: u64, bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
+/// Each comes with the bytes after its header.
+pub(super) fn records(offset: u64, bytes: &Bytes) -> impl Iterator<Item = (Record, &[u8])> {
     let mut at = (offset.next_multiple_of(8) - offset) as usize;
     std::iter::from_fn(move || {
         loop {
@@ -68,8 +72,11 @@ fn records(offset: u64, bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
             let number =
                 |from: usize| u64::from_le_bytes(header[from..from + 8].try_into().expect("eight bytes"));
             let length = u32::from_le_bytes(header[8..12].try_into().expect("four bytes")) as usize;
+            let payload = &bytes[at + HEADER_BYTES..];
             at += HEADER_BYTES + length.next_multiple_of(8);
-            return Some(Record { kind: header[4], index: number(32), term: number(40), header });
+            let record =
+                Record { kind: header[4], sequence: number(16), index: number(32), term: number(40), header };
+            return Some((record, payload));
         }
     })
 }
@@ -78,7 +85,7 @@ fn records(offset: u64, bytes: &Bytes) -> impl Iterator<Item = Record> + '_ {
 pub fn is_mark(op: &Op) -> bool {
     let Op::Write { file: File::Segment(_), at, bytes } = op else { return false };
     let mut records = records(*at, bytes);
-    records.next().is_some_and(|record| record.kind == MARK) && records.next().is_none()
+    records.next().is_some_and(|(record, _)| record.kind == MARK) && records.next().is_none()
 }
 
 impl Acks {
@@ -86,7 +93,7 @@ impl Acks {
     pub fn durable(&mut self, slot: Slot, op: &Op) {
         let log = &mut self.disks[slot.at()];
         let Op::Write { file: File::Segment(_), at, bytes } = op else { return };
-        for record in records(*at, bytes) {
+        for (record, _) in records(*at, bytes) {
             match record.kind {
                 ENTRY if log.entries.get(&record.index) != Some(&record) => {
                     log.entries.split_off(&record.index);

@@ -26,6 +26,7 @@ pub mod loss;
 pub mod missed;
 pub mod names;
 pub mod orders;
+pub mod promise;
 pub mod queue;
 pub mod recovery;
 pub mod renewal;
@@ -44,7 +45,7 @@ use std::fmt;
 /// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
 pub const NAMES: &str = "ack backup busy cache cause chain checkpoint commit cost count defect exclusion files gaps horizon ids kernel leader \
     lease ledger linear list live log loss memory missed model names objects open orders outcome packs panic probe \
-    queue recovery refused renewal reseed seats silence skew space stall state total whole window";
+    promise queue recovery refused renewal reseed seats silence skew space stall state total whole window";
 
 /// A violation of an invariant.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize)]
@@ -108,6 +109,7 @@ pub struct Judge {
     pub names: names::Names,
     pub commits: commit::Commits,
     pub acks: ack::Acks,
+    pub promises: promise::Promises,
     pub stalls: stall::Stalls,
     pub kernels: kernel::Kernels,
     pub losses: loss::Losses,

@@ -57,15 +57,18 @@ impl Silences {
         present_ns.max(self.ended_ns[slot.at()][of.at()])
     }
 
-    pub fn took_locks(&self, leader: Slot, of: Slot, now_ns: u64, limits: &Limits) -> Result<(), String> {
-        let listened_ns = self.listened_ns(leader, of, now_ns);
+    pub fn is_silent(&self, leader: Slot, of: Slot, now_ns: u64, limits: &Limits) -> bool {
         // A tenth allows for a clock that runs fast.
-        if listened_ns >= limits.lock_timeout.as_nanos() as u64 / 10 * 9 {
+        self.listened_ns(leader, of, now_ns) >= limits.lock_timeout.as_nanos() as u64 / 10 * 9
+    }
+
+    pub fn took_locks(&self, leader: Slot, of: Slot, now_ns: u64, limits: &Limits) -> Result<(), String> {
+        if self.is_silent(leader, of, now_ns, limits) {
             return Ok(());
         }
         Err(format!(
             "{leader} takes a lock from {of}, although it has waited only {} ms for a sign of life from that node",
-            listened_ns / 1_000_000
+            self.listened_ns(leader, of, now_ns) / 1_000_000
         ))
     }
 }

@@ -8,31 +8,39 @@
 //! - A node runs the commands that were sent, and sees all that was committed when they arrived.
 //! - Each answer is that of the specification. A refusal changes nothing, and has a cause.
 //! - Outside the `async` databases, an answer acknowledges and shows only committed changes.
+//! - Wake-ups, time-outs, expiries and aborts of watched transactions happen when they are due, and only then.
 //! - After each entry, the log has produced the same keys as the commands that it commits.
 //!
 //! A node that is short of memory drops the rest of a large answer, and closes the connection. Its random choices are
 //! then unknown, so the checks end there. That is rare, and needs a tight budget.
 
+mod blocking;
 mod draw;
+mod expiry;
 mod history;
 mod session;
 #[cfg(test)]
 mod tests;
+mod watches;
 
-use super::{Causes, Commit, Model, RequestId};
+use super::{Causes, Commit, CopyCount, Model, RequestId};
 use crate::plan::{LoadPlan, Plan};
+use blocking::{BlockedClients, BlockingCommand};
 use draw::Generator;
+use expiry::ExpiryCheck;
 use history::History;
 use plait_base::budget::Reading;
-use plait_base::{Budget, Draws, Term};
+use plait_base::{BootEpoch, Budget, Draws, Slot, Term};
 use plait_replica::cache::batch::Batch;
 use plait_replica::cache::{BatchId, CommandRun, CommandScope, DATABASES, Door, JournalEntry};
-use plait_replica::cache::{KeysPosition, Keyspace, Pipeline, Standalone};
+use plait_replica::cache::{KeysPosition, Keyspace, Pipeline, Role, Standalone};
 use plait_replica::reference::{Reference, RoomVerdict};
 use plait_replica::{Refusal, Reply, Request};
 use plait_wire::resp::Answer;
-use session::{CacheSession, Execution};
+use session::{CacheSession, Execution, RunContext};
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+use watches::{Abort, KeyChanges};
 
 /// The databases that acknowledge a write before its commit, by default.
 const ASYNC_DATABASES: [usize; 2] = [1, 2];
@@ -56,6 +64,12 @@ pub(super) struct CacheModel {
     generator: Generator,
     standalone: Standalone,
     history: History,
+    changes: KeyChanges,
+    blocked: [BlockedClients; 3],
+    expiry: ExpiryCheck,
+    /// The number of keys that each node has removed since its last command.
+    removals: [i64; 3],
+    copy_counts: Vec<CopyCount>,
     /// By the nodes' numbers for their clients. A transaction can end after its connection.
     sessions: BTreeMap<u64, CacheSession>,
     connections: BTreeMap<u64, CacheConnection>,
@@ -87,6 +101,7 @@ struct CheckedRun {
     words: Words,
     answer: Answer,
     session_before: CacheSession,
+    context: RunContext,
     /// The batch that commits the keys after the command; `None` if the answer need not wait for any.
     batch: Option<BatchId>,
     /// The batch with its own changes, if it has made any.
@@ -94,6 +109,10 @@ struct CheckedRun {
     is_quorum_write: bool,
     /// True if it was refused although the keys were within their bounds.
     needs_shortage: bool,
+}
+
+fn may_write(words: &Words) -> bool {
+    words[0] == b"exec" || session::may_write(&words[0])
 }
 
 fn is_quorum_write(before: &Keyspace, after: &Keyspace) -> bool {
@@ -109,6 +128,11 @@ impl CacheModel {
             generator: Generator::new(plan.seed, load.keys),
             standalone: Standalone::default(),
             history: History::new(),
+            changes: KeyChanges::default(),
+            blocked: Default::default(),
+            expiry: ExpiryCheck::default(),
+            removals: [0; 3],
+            copy_counts: Vec::new(),
             sessions: BTreeMap::new(),
             connections: BTreeMap::new(),
             budget: plan.limits.budget_bytes.map(budget).unwrap_or_default(),
@@ -148,10 +172,51 @@ impl CacheModel {
 
         let scope = CommandScope { door: Door::Primary, db, time, woken_by: None };
         session::run_alone(&mut self.standalone, &mut keys, &scope, &[b"del".to_vec(), key.to_vec()]);
+        self.changes.add(position, vec![(Some((db, key.to_vec())), Abort::Required)]);
         self.history.change(position, keys)
     }
 
-    fn follow_run(&mut self, mut run: CommandRun) -> Result<CheckedRun, String> {
+    fn context_of(&mut self, slot: Slot, run: &CommandRun, name: &[u8]) -> RunContext {
+        let session = self.sessions.get(&run.client).filter(|_| name == b"exec");
+        let watched = session.into_iter().flat_map(|session| &session.watched);
+        RunContext {
+            abort: watched
+                .map(|key| self.changes.abort_for(key, run, &self.history))
+                .max()
+                .unwrap_or_default(),
+            changes: self.changes.count(),
+            removals: std::mem::take(&mut self.removals[slot.at()]),
+        }
+    }
+
+    /// Checks that a command blocks or wakes when it must. `before` are the keys that it has found.
+    fn follow_blocking(&mut self, slot: Slot, checked: &CheckedRun, before: &Keyspace) -> Result<(), String> {
+        let CheckedRun { run, words, answer, session_before, .. } = checked;
+        let blocked = &mut self.blocked[slot.at()];
+        let has_blocked = run.answer.is_empty();
+
+        match &run.woken_by {
+            Some(_) if has_blocked => {}
+            Some(_) if session::is_refusal(answer) => blocked.remove(run.client),
+            Some(key) => blocked.wake(run, key, before)?,
+            None => {
+                blocked.check_woken()?;
+                match BlockingCommand::parse(words, session_before.db, before) {
+                    Some(command) if has_blocked => blocked.block(run.client, command, before, run.time),
+                    Some(_) if *answer == Answer::Nil => {
+                        return Err(format!("{} has not waited", describe(words)));
+                    }
+                    None if has_blocked => return Err(format!("{} has no answer", describe(words))),
+                    _ => {}
+                }
+            }
+        }
+
+        blocked.find_due(&self.history.keys_at(run.position), run.time);
+        Ok(())
+    }
+
+    fn follow_run(&mut self, slot: Slot, mut run: CommandRun) -> Result<CheckedRun, String> {
         let words: Words = run.command.take_next().expect("it is a command").iter().map(Vec::from).collect();
         // A blocked command gets nil, unless it runs again.
         let answer = Answer::read(&mut &run.answer[..]).map_err(|error| error.0)?.unwrap_or(Answer::Nil);
@@ -159,21 +224,37 @@ impl CacheModel {
         self.generator.now_ms = run.time;
 
         let before = self.history.keys_at(run.position);
+        let context = self.context_of(slot, &run, &words[0]);
         let session = self.sessions.entry(run.client).or_default();
         let session_before = session.clone();
-        let mut execution = Execution::new(&mut self.standalone, session, before.clone(), &run);
+        let mut execution = Execution::new(&mut self.standalone, session, before.clone(), &run, context);
         execution.check(&words, &answer)?;
 
-        let Execution { keys, was_refused, uses_async, .. } = execution;
+        let Execution { keys, changes, was_refused, uses_async, .. } = execution;
         let is_quorum_write = is_quorum_write(&before, &keys);
         let is_write = (0..DATABASES).any(|db| before.db(db).changed != keys.db(db).changed);
         self.history.change(run.position, keys)?;
+        self.changes.add(run.position, changes);
 
-        let written =
-            self.history.last_change(run.position).filter(|_| is_write && session::may_write(&words[0]));
+        let written = self.history.last_change(run.position).filter(|_| is_write && may_write(&words));
         let batch = self.history.last_change(run.position).filter(|_| is_quorum_write || !uses_async);
-        let needs_shortage = was_refused && !self.may_be_full(&before);
-        Ok(CheckedRun { run, words, answer, session_before, batch, written, is_quorum_write, needs_shortage })
+        let is_forced =
+            was_refused && String::from_utf8_lossy(&run.answer).contains(plait_base::rare::REFUSAL);
+        let needs_shortage = was_refused && !is_forced && !self.may_be_full(&before);
+
+        let checked = CheckedRun {
+            run,
+            words,
+            answer,
+            session_before,
+            context,
+            batch,
+            written,
+            is_quorum_write,
+            needs_shortage,
+        };
+        self.follow_blocking(slot, &checked, &before)?;
+        Ok(checked)
     }
 
     /// Checks that an answer may reach its client now.
@@ -192,23 +273,37 @@ impl CacheModel {
 
         // The uncommitted changes must make no difference to the answer.
         let committed = self.history.committed_keys(batch);
-        session_before.allow_watched_changes();
-        Execution::new(&mut self.standalone, &mut session_before, committed, &run)
+        Execution::new(&mut self.standalone, &mut session_before, committed, &run, checked.context)
             .check(&words, &answer)
             .map_err(|why| format!("an answer shows a change that is not committed: {why}"))
     }
 }
 
 impl CacheConnection {
-    /// Checks the number of followers with which `WAIT` is answered.
-    fn check_wait(&self, followers: i64, history: &History, causes: Causes) -> Result<(), String> {
-        if followers < 2 && !causes.fault {
+    /// Checks the number of followers with which `WAIT` is answered. Returns its claim about the last write, if any.
+    fn check_wait(
+        &self,
+        words: &Words,
+        followers: i64,
+        history: &History,
+        causes: Causes,
+    ) -> Result<Option<CopyCount>, String> {
+        let wanted: i64 = blocking::number(&words[1]).expect("it was drawn");
+        let timeout_ms = blocking::number(&words[2]).expect("it was drawn");
+        if !(0..=2).contains(&followers) || followers < wanted && !causes.has_waited(timeout_ms) {
+            return Err(format!("{} gets {followers} before its time-out", describe(words)));
+        }
+
+        let had_time = Duration::from_millis(timeout_ms) > blocking::REPLICATION_MAX;
+        if followers < wanted && had_time && !causes.peer_fault {
             return Err(format!("no fault explains that WAIT counts only {followers} followers"));
         }
-        if followers > 0 && self.last_write.is_some_and(|batch| !history.is_committed(batch)) {
-            return Err(format!("WAIT counts {followers} followers, but the last write is not committed"));
+
+        let Some(batch) = self.last_write.filter(|_| followers > 0) else { return Ok(None) };
+        match history.commit_of(batch) {
+            Some(((term, _), index)) => Ok(Some(CopyCount { index, term, followers: followers as usize })),
+            None => Err(format!("WAIT counts {followers} followers, but the last write is not committed")),
         }
-        Ok(())
     }
 
     /// Assigns a command that has run to the present request.
@@ -273,7 +368,7 @@ impl Model for CacheModel {
             .then_some("the cache's model has stopped at an answer that a node cut off for want of memory")
     }
 
-    fn cache_ran(&mut self, id: Option<RequestId>, entry: JournalEntry) -> Result<(), String> {
+    fn cache_ran(&mut self, slot: Slot, id: Option<RequestId>, entry: JournalEntry) -> Result<(), String> {
         match entry {
             _ if self.has_lost_track => Ok(()),
             JournalEntry::Ran(run) if self.is_truncated(&run.answer) => {
@@ -290,20 +385,61 @@ impl Model for CacheModel {
                 Ok(())
             }
             JournalEntry::Ran(run) => {
-                let checked = self.follow_run(run)?;
+                let checked = self.follow_run(slot, run)?;
                 let connection = id.and_then(|id| self.connections.get_mut(&id.connection));
                 connection.map_or(Ok(()), |connection| connection.add(checked))
             }
+            JournalEntry::Round { at, role, position, time } => {
+                if let (Role::Primary, Some((term, _))) = (role, position.next) {
+                    self.expiry.begin_round(term, at, time, self.history.logged_time(position))?;
+                }
+                let keys = self.history.keys_at(position);
+                self.blocked[slot.at()].begin_round(at, position, &keys)?;
+                self.blocked[slot.at()].find_due(&keys, time);
+                Ok(())
+            }
+            JournalEntry::Unblocked { client } => self.blocked[slot.at()].time_out(client),
+            JournalEntry::Closed { client } => {
+                self.blocked[slot.at()].remove(client);
+                Ok(())
+            }
             JournalEntry::Removed { position, time, db, key } => {
-                self.follow_removal(position, time, db, &key)
+                self.follow_removal(position, time, db, &key)?;
+                self.removals[slot.at()] += 1;
+                self.blocked[slot.at()].key_removed(&self.history.keys_at(position), time);
+                Ok(())
             }
         }
+    }
+
+    fn time_passed(&mut self, _now_ns: u64, calm_ns: u64) -> Result<(), String> {
+        if self.has_lost_track {
+            return Ok(());
+        }
+
+        let calm = Duration::from_nanos(calm_ns);
+        self.blocked.iter_mut().try_for_each(|blocked| blocked.time_passed(calm))?;
+        self.expiry.time_passed(calm, &self.history.committed_keys(self.history.last_commit()))
+    }
+
+    fn died(&mut self, slot: Slot, _epoch: BootEpoch) {
+        self.blocked[slot.at()] = BlockedClients::default();
+    }
+
+    fn take_copy_counts(&mut self) -> Vec<CopyCount> {
+        std::mem::take(&mut self.copy_counts)
+    }
+
+    fn needs_peers(&self, id: RequestId) -> bool {
+        let is_wait = |checked: &CheckedRun| &checked.words[0][..] == b"wait";
+        self.connections.get(&id.connection).is_some_and(|it| it.ran.iter().any(is_wait))
     }
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         let connection = self.connections.get_mut(&id.connection).expect("it has sent a request");
         let mut ran = std::mem::take(&mut connection.ran);
-        if connection.has_lost_session && !causes.fault {
+        let has_lost_session = std::mem::take(&mut connection.has_lost_session);
+        if has_lost_session && !causes.outage && !causes.low_memory {
             return Err("no fault explains that the node has ended the session".to_owned());
         }
 
@@ -326,7 +462,8 @@ impl Model for CacheModel {
         for (checked, answer) in ran.iter_mut().zip(&answers) {
             match (&checked.words[0][..], answer) {
                 (b"wait", Answer::Integer(followers)) => {
-                    connection.check_wait(*followers, &self.history, causes)?;
+                    let count = connection.check_wait(&checked.words, *followers, &self.history, causes)?;
+                    self.copy_counts.extend(count);
                     checked.answer = answer.clone();
                 }
                 (b"reset", _) => connection.last_write = None,
@@ -349,8 +486,10 @@ impl Model for CacheModel {
             return Ok(());
         }
 
+        self.history.term = term;
         for commit in commits.iter().filter(|it| matches!(it.op.verdict, RoomVerdict::Cache)) {
-            self.history.commit(term, &Batch::decode(&commit.op.op).expect("the reference has applied it"));
+            let batch = Batch::decode(&commit.op.op).expect("the reference has applied it");
+            self.history.commit(term, reference.index(), &batch);
         }
 
         let expected = self.history.committed_keys(self.history.last_commit());

@@ -9,15 +9,18 @@ mod call;
 mod deadlocks;
 mod generator;
 mod history;
+mod obligations;
 mod oracle;
 #[cfg(test)]
 mod tests;
 
+use super::silent::SilentNodes;
 use super::{Causes, Commit, Model, RequestId};
 use crate::plan::{LoadPlan, Plan};
 use call::{Call, Logged};
 use generator::{Generator, Operation};
 use history::History;
+use obligations::NodeSession;
 use oracle::Done;
 use plait_base::{BootEpoch, Budget, Draws, Index, ProposalId, Room, Slot, Term};
 use plait_replica::reference::{Reference, RoomVerdict};
@@ -29,11 +32,14 @@ pub struct FilesModel {
     operations: Vec<Operation>,
     load: LoadPlan,
     has_few_proposals: bool,
+    /// The bounds that a refused proposal may name. A forced refusal names 0.
+    proposal_bounds: Vec<u64>,
     is_single: bool,
     /// The tree's share of a node's memory, and the last position at which it was almost used up.
     memory_bytes_max: u64,
     memory_full_at: Option<usize>,
     history: History,
+    silent: SilentNodes,
     /// The newest position that each node has acknowledged or shown to a reader.
     shown: [usize; 3],
     /// The entry of the log that has made each position.
@@ -41,16 +47,19 @@ pub struct FilesModel {
     calls: BTreeMap<RequestId, Call>,
     /// The unanswered requests that may wait for a lock.
     waiting: BTreeSet<RequestId>,
-    /// The two requests that wait for each other, and the position since which they have done so without a fault.
-    deadlock: Option<([RequestId; 2], usize)>,
+    /// The two requests that wait for each other, and the time for which they have done so without a fault.
+    deadlock: Option<([RequestId; 2], u64)>,
     /// The tickets for which an `Interrupt` was sent.
     interrupted: BTreeSet<u64>,
     /// The open files, each with the request and the node's process that have opened it.
     open: BTreeMap<RequestId, (Ino, BootEpoch)>,
     /// The open files that another node has written, each with that position, until their kernel is told.
     stale: BTreeMap<RequestId, usize>,
-    /// The process that has begun each node's newest session.
-    processes: [BootEpoch; 3],
+    sessions: BTreeMap<Slot, NodeSession>,
+    /// The processes that have ended.
+    dead: BTreeSet<(Slot, BootEpoch)>,
+    /// The size up to which a content travels in the log.
+    logged_bytes_max: usize,
 }
 
 impl FilesModel {
@@ -59,11 +68,13 @@ impl FilesModel {
         FilesModel {
             operations: generator::operations(plan.seed),
             load: load.clone(),
-            has_few_proposals: plan.limits.proposals_max.is_some(),
+            has_few_proposals: !plan.limits.proposal_bounds().is_empty(),
+            proposal_bounds: plan.limits.proposal_bounds(),
             is_single: plan.slots().len() == 1,
             memory_bytes_max: budget.unwrap_or_default().files_bytes_max(),
             memory_full_at: None,
             history: History::new(),
+            silent: SilentNodes::new(&plan.limits),
             shown: [0; 3],
             entries: vec![Index::ZERO],
             calls: BTreeMap::new(),
@@ -72,7 +83,9 @@ impl FilesModel {
             interrupted: BTreeSet::new(),
             open: BTreeMap::new(),
             stale: BTreeMap::new(),
-            processes: [BootEpoch(0); 3],
+            sessions: BTreeMap::new(),
+            dead: BTreeSet::new(),
+            logged_bytes_max: plan.limits.limits().files_logged_bytes,
         }
     }
 
@@ -121,7 +134,10 @@ impl FilesModel {
         {
             return Some(Request::Unlock { ino, lock });
         }
-        (waiter.slot == slot).then_some(Request::Interrupt { ticket: call.ticket()? })
+
+        // An interrupt would hide a missing wake-up.
+        let is_due = self.must_wake(call) && !call.is_interrupted;
+        (waiter.slot == slot && !is_due).then_some(Request::Interrupt { ticket: call.ticket()? })
     }
 
     fn follow(&mut self, commit: &Commit, verdict: &Done) -> Result<(), String> {
@@ -134,6 +150,7 @@ impl FilesModel {
             let call = self.call(id);
             call.check_logged(id.slot, &op, terms).map_err(|why| format!("{id}: {why}"))?;
             call.logged = Some(Logged { position, change: op.change.clone(), verdict: verdict.clone() });
+            call.overdue_ns = 0;
         } else if !self.may_propose(commit.op.id, &op.change) {
             return Err(format!("{} has no reason to propose {:?}", commit.op.id.slot, op.change));
         }
@@ -145,20 +162,20 @@ impl FilesModel {
                 self.open.iter().filter(|(id, (open, _))| open == ino && id.slot != commit.op.id.slot);
             self.stale.extend(elsewhere.map(|(id, _)| (*id, self.history.states.len())));
         }
-        if let Change::Begin { slot } = op.change {
-            self.processes[slot.at()] = commit.op.id.epoch;
+        if commit.request.is_none() {
+            self.follow_session(commit.op.id, &op.change)?;
         }
         self.history.apply(&op, terms, verdict)
     }
 
-    /// Checks that a node which has applied a write to an open file of this connection has told its kernel.
-    fn check_pages(&mut self, connection: u64, causes: Causes) -> Result<(), String> {
-        self.stale.retain(|id, _| self.open.contains_key(id) && !causes.fault);
-        match self
-            .stale
-            .iter()
-            .find(|(id, position)| id.connection == connection && **position < self.shown[id.slot.at()])
-        {
+    /// Checks that a node which has applied a write to an open file has told its kernel.
+    fn check_pages(&mut self) -> Result<(), String> {
+        // A removed file ends with its node's session, and a snapshot then has nothing to say of it.
+        self.stale.retain(|id, _| {
+            let Some((ino, epoch)) = self.open.get(id) else { return false };
+            !self.dead.contains(&(id.slot, *epoch)) && self.history.now.inode(*ino).is_ok()
+        });
+        match self.stale.iter().find(|(id, position)| **position < self.shown[id.slot.at()]) {
             Some((id, _)) => Err(format!("the kernel keeps old pages of the file that {id} has opened")),
             None => Ok(()),
         }
@@ -220,21 +237,61 @@ impl Model for FilesModel {
         let call = self.call(id);
         call.oldest = shown.into_iter().fold(0, usize::max);
         call.oldest_on_node = shown[id.slot.at()];
+
+        if let Request::Interrupt { ticket } = call.request {
+            for waiter in self.waiting.iter().filter(|it| it.slot == id.slot) {
+                let call = self.calls.get_mut(waiter).expect("the model has drawn the request");
+                call.is_interrupted |= call.ticket() == Some(ticket) && call.conflict().is_some();
+            }
+        }
+    }
+
+    fn needs_space(&self, id: RequestId) -> bool {
+        match &self.calls[&id].request {
+            Request::Change { change, .. } => answers::takes_space(change),
+            request => matches!(request, Request::Write { .. } | Request::WriteAfter { .. }),
+        }
+    }
+
+    fn needs_peers(&self, id: RequestId) -> bool {
+        match &self.calls[&id].request {
+            Request::Write { bytes, .. } | Request::WriteAfter { bytes, .. } => {
+                bytes.len() > self.logged_bytes_max
+            }
+            Request::Fetch { chunks } => !chunks.is_empty(),
+            _ => false,
+        }
+    }
+
+    fn time_passed(&mut self, now_ns: u64, calm_ns: u64) -> Result<(), String> {
+        self.check_pages()?;
+        self.check_waiters(calm_ns)?;
+        self.silent.check(now_ns, |slot| self.history.now.lives.contains_key(&slot))?;
+        self.check_deadlocks(calm_ns)
+    }
+
+    fn fell_silent(&mut self, slot: Slot) {
+        self.silent.fell_silent(slot);
+        self.sessions.entry(slot).and_modify(|session| session.was_silent = true);
+    }
+
+    fn died(&mut self, slot: Slot, epoch: BootEpoch) {
+        self.dead.insert((slot, epoch));
     }
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
         self.waiting.remove(&id);
-        self.check_deadlocks(causes)?;
-        self.check_pages(id.connection, causes)?;
 
         let call = &self.calls[&id];
         match reply {
-            Reply::Refused(refusal) => self.check_refusal(call, refusal, causes)?,
+            Reply::Refused(refusal) => self.check_refusal(call, refusal)?,
             Reply::Files(found) => {
                 let position = self.check_answer(id.slot, call, found, causes)?;
                 self.shown[id.slot.at()] = self.shown[id.slot.at()].max(position);
                 if let (Request::Open { ino }, Ok(_)) = (&call.request, found) {
-                    self.open.insert(id, (*ino, self.processes[id.slot.at()]));
+                    let session =
+                        self.sessions.get(&id.slot).ok_or("a node without a session opens a file")?;
+                    self.open.insert(id, (*ino, session.begun_by.epoch));
                 }
             }
             other => return Err(format!("{other:?} is not an answer of the files")),
@@ -255,7 +312,8 @@ impl Model for FilesModel {
         self.open.retain(|id, _| id.connection != connection);
     }
 
-    fn committed(&mut self, _term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
+    fn committed(&mut self, term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
+        self.silent.committed(term);
         let mut last_change = None;
         for commit in commits {
             if let RoomVerdict::Files(verdict) = &commit.op.verdict {

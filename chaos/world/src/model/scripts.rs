@@ -5,10 +5,11 @@
 
 use super::{Causes, Commit, Model, RequestId};
 use plait_base::{Draws, Slot, Term};
-use plait_replica::reference::Reference;
+use plait_replica::reference::{Reference, RoomVerdict};
 use plait_replica::{Reply, Request};
 use plait_sql::{Client, Error, StepResult, Value};
-use std::collections::{BTreeMap, VecDeque};
+use plait_store::Verdict;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 macro_rules! scripts {
     ($($name:literal),*) => { &[$(include_str!(concat!("../../../../node/sql/scripts/", $name))),*] };
@@ -55,7 +56,11 @@ struct Exchange {
 }
 
 #[derive(Default)]
-pub struct Scripts(BTreeMap<u64, VecDeque<Exchange>>);
+pub struct Scripts {
+    exchanges: BTreeMap<u64, VecDeque<Exchange>>,
+    /// The requests that the log has refused, because other scripts have moved the horizon past their snapshots.
+    too_old: BTreeSet<RequestId>,
+}
 
 fn database(connection: u64) -> String {
     format!("script{connection}")
@@ -148,36 +153,43 @@ fn draw(id: RequestId, draws: &mut Draws) -> VecDeque<Exchange> {
 
 impl Model for Scripts {
     fn request(&mut self, id: RequestId, draws: &mut Draws) -> Option<Request> {
-        let exchanges = self.0.entry(id.connection).or_insert_with(|| draw(id, draws));
+        let exchanges = self.exchanges.entry(id.connection).or_insert_with(|| draw(id, draws));
         Some(Request::Store(exchanges.front()?.request.clone()))
     }
 
     fn arrived(&mut self, _id: RequestId) {}
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
-        let exchanges = self.0.get_mut(&id.connection).expect("the connection is open");
+        let exchanges = self.exchanges.get_mut(&id.connection).expect("the connection is open");
         let Exchange { request, expected } = exchanges.pop_front().expect("it was sent");
 
         let reply = reply.clone().into_sql();
         let found = summary(&reply, &database(id.connection));
+        let is_excused = |error: &Error| match error.code().0 {
+            1047 | 1180 | 1205 => causes.outage,
+            1105 => causes.outage || self.too_old.contains(&id),
+            1114 => causes.low_disk,
+            1213 => self.too_old.contains(&id),
+            _ => false,
+        };
         match &reply {
             _ if expected.as_ref().map_or(reply.is_ok(), |lines| *lines == found) => {}
-            Err(Error::TooOld { .. }) => exchanges.clear(),
-            Err(error)
-                if causes.fault && matches!(error.code().0, 1047 | 1105 | 1114 | 1180 | 1205 | 1213) =>
-            {
-                exchanges.clear()
-            }
+            Err(error) if is_excused(error) => exchanges.clear(),
             _ => return Err(format!("{request:?} gives {found:?}, and not {expected:?}")),
         }
         Ok(())
     }
 
     fn closed(&mut self, connection: u64) {
-        self.0.remove(&connection);
+        self.exchanges.remove(&connection);
     }
 
-    fn committed(&mut self, _term: Term, _commits: &[Commit], _reference: &Reference) -> Result<(), String> {
+    fn committed(&mut self, _term: Term, commits: &[Commit], _reference: &Reference) -> Result<(), String> {
+        for commit in commits {
+            if let RoomVerdict::Store(Verdict::Refused(Error::TooOld { .. })) = commit.op.verdict {
+                self.too_old.extend(commit.request);
+            }
+        }
         Ok(())
     }
 }

@@ -4,34 +4,44 @@
 //! command does to its session, and `history` checks each commit.
 
 mod command;
+mod constraint;
 mod draw;
 mod errors;
 mod history;
 mod locks;
+mod reasons;
+mod rivals;
 mod rows;
 mod session;
 #[cfg(test)]
 mod tests;
 mod text;
 mod transaction;
+mod waits;
 
+use super::silent::SilentNodes;
 use super::{Causes, Commit, Kill, Model, RequestId};
 use crate::plan::{LimitsPlan, LoadPlan, Plan};
 use command::{Command, Via};
 use draw::Generator;
 use history::{History, Pending};
 use locks::Lock;
-use plait_base::{Draws, Index, ProposalId, Room, Term};
+use plait_base::{BootEpoch, Draws, Index, ProposalId, Room, Slot, Term};
 use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
 use plait_sql::{Error, Rest, StepResult};
+use reasons::Reasons;
+use rivals::Rivals;
 use rows::{Answer, Statement, TABLES, TEMPORARY};
 use session::SessionState;
 use std::collections::BTreeMap;
 use transaction::{Executed, Transaction};
+use waits::Connection;
 
 const REQUESTS_MAX: u32 = 40;
 const CLOSE_PER_MILLE: u64 = 30;
+/// The time-out of [`Command::GetLock`].
+const GET_LOCK_MS: u64 = 20;
 
 pub struct SqlModel {
     generator: Generator,
@@ -48,12 +58,21 @@ pub struct SqlModel {
     unfinished: BTreeMap<u64, Pending>,
     /// The commits with an unknown outcome that no client has asked about yet.
     unresolved: Vec<ProposalId>,
+    connections: BTreeMap<u64, Connection>,
+    reasons: Reasons,
+    rivals: Rivals,
+    silent: SilentNodes,
+    waits_checked_at: Index,
 }
 
 impl SqlModel {
     pub fn new(plan: &Plan, load: &LoadPlan) -> SqlModel {
+        let mut generator = Generator::new(plan.seed, load.keys, load.script_per_mille);
+        generator.definitions_per_mille =
+            plan.limits.settings.as_ref().map_or(0, |it| it.definitions_per_mille);
+
         SqlModel {
-            generator: Generator::new(plan.seed, load.keys, load.script_per_mille),
+            generator,
             limits: plan.limits.clone(),
             history: History::new(),
             acknowledged: 0,
@@ -62,6 +81,11 @@ impl SqlModel {
             commands: BTreeMap::new(),
             unfinished: BTreeMap::new(),
             unresolved: Vec::new(),
+            connections: BTreeMap::new(),
+            reasons: Reasons::default(),
+            rivals: Rivals::default(),
+            silent: SilentNodes::new(&plan.limits),
+            waits_checked_at: Index::ZERO,
         }
     }
 
@@ -110,7 +134,7 @@ impl SqlModel {
         if session.open.as_ref().is_none_or(|it| it.statements.is_empty()) {
             let oldest = longer.oldest.unwrap_or_default();
             let shown = (oldest..=self.history.newest())
-                .find(|at| statement.run(&self.history.states[*at]).0 == answer);
+                .find(|at| statement.may_answer(&self.history.states[*at], &answer));
             self.acknowledged = self.acknowledged.max(shown.unwrap_or_default());
         }
 
@@ -158,9 +182,20 @@ impl SqlModel {
             Command::GetLock(name) | Command::ReleaseLock(name) => {
                 self.check_lock(session, pending, Lock::Named(*name), &text::answer(&results)?, causes)?;
             }
-            Command::Resolve(id) => self.check_outcome(*id, &text::answer(&results)?)?,
+            Command::Resolve(id) => self.check_outcome(pending, *id, &text::answer(&results)?)?,
             Command::Truncate(_) if !pending.has_changed_definition => {
                 return Err("it is acknowledged, but has not committed".to_owned());
+            }
+            Command::Alter(..) if self.history.lacks_constraint(pending) => {
+                return Err("it is acknowledged, but has not committed".to_owned());
+            }
+            Command::LockTable(table)
+                if !self
+                    .reasons
+                    .locks
+                    .was_held(&Lock::Table(*table).name(), self.entries[pending.oldest]) =>
+            {
+                return Err("it is acknowledged, but the log has no such lock".to_owned());
             }
             _ if pending.uncommitted.as_ref().is_some_and(has_writes) => {
                 return Err("it is acknowledged, but the transaction has not committed".to_owned());
@@ -170,15 +205,17 @@ impl SqlModel {
 
         session.follow(&pending.command, pending.oldest);
         self.acknowledged = self.acknowledged.max(pending.committed_as.unwrap_or_default());
+        self.reasons.has_applied(pending.id.slot, self.entries[pending.committed_as.unwrap_or_default()]);
         Ok(())
     }
 
-    /// Checks the answer to [`Command::Resolve`]. A node may always say that it does not know.
-    fn check_outcome(&self, id: ProposalId, answer: &Answer) -> Result<(), String> {
+    /// Checks the answer to [`Command::Resolve`].
+    fn check_outcome(&self, pending: &Pending, id: ProposalId, answer: &Answer) -> Result<(), String> {
         let verdict = self.history.verdicts.get(&id);
         let position = verdict.map(|is_done| if *is_done { 1 } else { 2 });
         let says = |position| *answer == Answer::Rows(vec![vec![Some(position)]]);
-        if says(0) || position.is_some_and(says) {
+        let is_known = self.reasons.is_known(id, self.connections[&pending.id.connection].applied);
+        if says(0) && !is_known || position.is_some_and(says) {
             return Ok(());
         }
         Err(format!("the answer is {answer:?}, but in the log its success is {verdict:?}"))
@@ -196,17 +233,19 @@ impl SqlModel {
         let says_yes = *answer == Answer::Rows(vec![vec![Some(1)]]);
         let held_at = session.locks.iter().position(|other| *other == lock);
         let is_get = matches!(pending.command, Command::GetLock(_));
+        let says_no = *answer == Answer::Rows(vec![vec![Some(0)]]);
+        let was_held = self.reasons.locks.was_held(&lock.name(), self.entries[pending.oldest]);
 
         match (is_get, says_yes, held_at) {
             (true, true, _) if held_at.is_some() != pending.committed_as.is_some() => {
                 session.locks.push(lock);
                 session.late_locks.extend(held_at.is_none().then_some(lock));
             }
-            (true, false, None) if self.history.holders.may_be_taken(lock) => {}
+            (true, false, None) if says_no && was_held && causes.has_waited(GET_LOCK_MS) => {}
             (false, true, Some(at)) => drop(session.locks.remove(at)),
-            (false, false, None) => {}
+            (false, false, None) if was_held || !says_no => {}
             // The lock was given away while the statement ran.
-            (_, _, Some(_)) if causes.fault => session.is_in_doubt = true,
+            (_, _, Some(_)) if self.has_lost(pending.id, &lock.name()) => session.is_in_doubt = true,
             _ => return Err(format!("the answer is {answer:?}, and the session has {:?}", session.locks)),
         }
         Ok(())
@@ -287,14 +326,19 @@ impl Model for SqlModel {
 
     fn arrived(&mut self, id: RequestId) {
         let command = self.commands.remove(&id.connection).expect("it was sent");
+        let opened_at = self.connections.get(&id.connection).map_or(self.reasons.newest, |it| it.opened_at);
+        let applied = self.reasons.applied[id.slot.at()];
+        self.connections.insert(id.connection, Connection { id, opened_at, applied, waited_ns: 0 });
+
         if let Some(pending) = self.unfinished.remove(&id.connection) {
-            self.history.pending.insert(id, pending);
+            self.history.pending.insert(id, Pending { id, ..pending });
             return;
         }
 
         let session = self.sessions.get_mut(&id.connection).expect("the connection is open");
         let oldest = self.acknowledged;
         session.begin_implicitly(&command);
+        self.rivals.asks(id, &waits::locked_tables(session, &command));
         if session.open.as_ref().is_none_or(|it| it.oldest.is_none()) {
             session.late_locks.clear();
         }
@@ -314,6 +358,7 @@ impl Model for SqlModel {
             _ => session.open.clone().filter(|_| session.is_committed_by(&command)),
         };
         let pending = Pending {
+            id,
             command,
             oldest,
             uncommitted,
@@ -328,14 +373,13 @@ impl Model for SqlModel {
     }
 
     fn answered(&mut self, id: RequestId, reply: &Reply, causes: Causes) -> Result<(), String> {
-        self.history.holders.count_answer(|connection, lock| {
-            causes.fault || self.sessions.get(&connection).is_some_and(|it| it.locks.contains(&lock))
-        });
-
         let reply = reply.clone().into_sql();
         if let Err(Error::Unknown { id: commit }) = reply {
-            if self.history.preparations.contains(&commit) {
+            if self.history.preparations.contains(&commit) || !self.reasons.may_be_of(commit, id) {
                 return Err(format!("its unknown outcome names {commit}, which can't commit it"));
+            }
+            if !errors::may_propose(&self.sessions[&id.connection], &self.history.pending[&id].command) {
+                return Err("it has nothing to commit, but its outcome is unknown".to_owned());
             }
             self.unresolved.push(commit);
             return Ok(());
@@ -352,17 +396,48 @@ impl Model for SqlModel {
         let found = self.finished(&mut session, &mut pending, reply, causes);
         // The snapshot stays if the statement has written no row.
         session.is_in_doubt |= session.ends_snapshot(&pending.command);
+        session.is_killed = false;
+        self.rivals.answered(
+            id.connection,
+            causes.answered_ns,
+            session.open.is_some() || session.is_in_doubt,
+        );
         self.sessions.insert(id.connection, session);
         found.map_err(|why| format!("{:?}: {why}", pending.command.request()))
     }
 
+    fn needs_space(&self, id: RequestId) -> bool {
+        let pending = self.history.pending.get(&id);
+        pending.is_some_and(|it| errors::may_propose(&self.sessions[&id.connection], &it.command))
+    }
+
+    fn time_passed(&mut self, now_ns: u64, calm_ns: u64) -> Result<(), String> {
+        self.rivals.time_passed(now_ns, calm_ns > 0);
+        self.silent.check(now_ns, |slot| self.reasons.locks.has_any(slot))?;
+        self.check_unclaimed_locks(calm_ns)?;
+        self.check_waiters(calm_ns)
+    }
+
+    fn fell_silent(&mut self, slot: Slot) {
+        self.silent.fell_silent(slot);
+        self.reasons.locks.fell_silent(slot);
+    }
+
+    fn died(&mut self, slot: Slot, _epoch: BootEpoch) {
+        self.reasons.applied[slot.at()] = Index::ZERO;
+    }
+
     fn closed(&mut self, connection: u64) {
+        self.connections.remove(&connection);
+        self.rivals.closed(connection);
         self.sessions.remove(&connection);
         self.commands.remove(&connection);
         self.unfinished.remove(&connection);
     }
 
-    fn committed(&mut self, _term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
+    fn committed(&mut self, term: Term, commits: &[Commit], reference: &Reference) -> Result<(), String> {
+        self.silent.committed(term);
+        self.reasons.follow(commits, reference);
         self.history.follow(commits, reference.store())?;
         self.entries.resize(self.history.states.len(), reference.index());
         Ok(())

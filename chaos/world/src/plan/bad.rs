@@ -5,6 +5,7 @@
 use super::fields::{self, NODE};
 use super::{Fault, FaultKind, LoadPlan, OpPlan, Plan, SCHEMA};
 use plait_base::Slot;
+use plait_base::rare::{Impact, Site};
 use serde_json::json;
 
 /// Maximum length of a run, so that a typing error in a plan does not cost an hour.
@@ -84,6 +85,18 @@ impl LoadPlan {
     }
 }
 
+fn check_forced(name: &str, per_mille: u64) -> Result<(), String> {
+    let sites = Site::ALL.iter().filter(|site| site.impact() != Impact::Unforced);
+    let names: Vec<&str> = sites.map(|site| site.name()).collect();
+    if !names.contains(&name) {
+        return Err(format!("there is no path `{name}`; a path must be one of {}", names.join(", ")));
+    }
+    if per_mille > 1000 {
+        return wrong(name, per_mille, "at most 1000");
+    }
+    Ok(())
+}
+
 impl OpPlan {
     fn check(&self, plan: &Plan) -> Result<(), String> {
         let Some(load) = plan.loads.iter().find(|load| load.kind == self.load) else {
@@ -112,6 +125,9 @@ impl Plan {
             return wrong("span_ms", self.span_ms, &allowed).map_err(BadPlan);
         }
 
+        for (name, per_mille) in &self.limits.forced {
+            check_forced(name, *per_mille).map_err(|why| BadPlan(format!("`forced`: {why}")))?;
+        }
         for (at, fault) in self.faults.iter().enumerate() {
             fault.check(self.single).map_err(|why| BadPlan::in_entry("faults", at, &why))?;
             if matches!(fault.kind, FaultKind::LowMemory { .. }) && self.limits.budget_bytes.is_none() {

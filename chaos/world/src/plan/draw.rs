@@ -62,7 +62,11 @@ const FAULTS_A_STORM: (u64, u64) = (6, 7);
 /// Expands a seed into a plan. Returns `None` if there is no such profile.
 pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let model = super::models::of_default_profile(seed).filter(|_| profile == "swarm-std");
-    let plan = draw_plain(seed, model.unwrap_or(profile))?;
+    let mut plan = draw_plain(seed, model.unwrap_or(profile))?;
+    if let Some(impact_max) = super::forced::impact_max(seed, &plan.profile) {
+        plan.force_paths(seed, impact_max);
+        super::settings::draw(&mut plan);
+    }
     Some(Plan { profile: profile.to_owned(), ..plan })
 }
 
@@ -137,14 +141,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
             id_block: *d.pick(&[4, 30, 1000]),
             tombstone_seqnos_max: *d.pick(&[1_000_000, 200, 40]),
             lock_timeout_ms: *waits.pick(&[5000, 150, 150]),
-            purge_interval_ms: None,
-            memory_bytes_max: None,
-            writeset_piece_bytes: None,
-            writeset_bytes_max: None,
-            proposals_max: None,
-            busy_per_mille: None,
-            budget_bytes: None,
-            row_queues: None,
+            ..LimitsPlan::plain()
         },
         step_us: if starts { *d.pick(&[15, 60, 1000, 1000]) } else { *d.pick(&[15, 15, 60, 1000]) },
         proof_per_mille: if loops { *d.pick(&[500, 0, 0]) } else { *d.pick(&[1000, 500, 0]) },
@@ -156,7 +153,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
     Some(match profile {
         "rebuild" => rebuilding(plan),
         "failover" => failing_over(plan),
-        "contents" => with_busy_files(plan),
+        "contents" => super::contents::with_lone_disks(with_busy_files(plan)),
         "distant" => far_apart(plan),
         "queues" => competing(plan),
         "purges" => purging(plan),

@@ -103,7 +103,6 @@ fn tighten_limits(plan: &mut Plan) {
     limits.writeset_bytes_max = *draws.pick(&[None, Some(1500)]);
     limits.writeset_piece_bytes = *draws.pick(&[None, None, Some(1), Some(16)]);
     limits.purge_interval_ms = *draws.pick(&[None, Some(200)]);
-    limits.busy_per_mille = (limits.proposals_max == Some(2)).then_some(150);
 }
 
 fn add_shortages(plan: &mut Plan) {

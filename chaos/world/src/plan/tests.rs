@@ -160,6 +160,14 @@ fn a_refused_setting_is_named_with_its_place_and_its_values() {
             r#""limits": { "lease": 1 }"#,
             "`limits`: there is no field `lease`; a field must be one of lease_ms, ",
         ),
+        (
+            r#""limits": { "forced": { "Cut": 1 } }"#,
+            "`forced`: there is no path `Cut`; a path must be one of ",
+        ),
+        (
+            r#""limits": { "forced": { "ApplyCut": 1001 } }"#,
+            "`forced`: `ApplyCut` is 1001; it must be at most 1000",
+        ),
         (r#""loads": "bank""#, r#"`loads` is "bank"; it must be a list in [ ]"#),
         (
             r#""loads": [{ "kind": "bank", "keys": 1.5 }]"#,

@@ -11,6 +11,8 @@
 mod acks;
 mod clerk;
 mod connection;
+#[cfg(test)]
+mod tests;
 mod waits;
 
 pub(super) use clerk::Clerk;
@@ -58,6 +60,9 @@ struct Running {
     request: String,
     /// Number of requests so far, in the form [`Form::Connection`].
     requests: u32,
+    /// The time of the last answer in that form, and whether the node may close the connection after it.
+    answered_ns: u64,
+    expects_hangup: bool,
 }
 
 impl Running {
@@ -245,6 +250,8 @@ impl World {
             seqno: None,
             request: String::new(),
             requests: 0,
+            answered_ns: self.now_ns,
+            expects_hangup: false,
         };
         self.clients[c].running = Some(running);
         let request = match form {
@@ -507,6 +514,7 @@ impl World {
         let Some(c) = self.clients.iter().position(|c| c.session.is_some_and(|(s, _)| s == session)) else {
             return;
         };
+        self.check_hangup(c);
         self.clients[c].session = None;
         if self.clients[c].running.as_ref().is_some_and(|r| r.waiting.is_some()) {
             self.broken(c);

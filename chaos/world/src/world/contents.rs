@@ -150,6 +150,11 @@ impl SimContents {
         self.record(name).is_some()
     }
 
+    /// Returns whether a chunk is durable, or was so until a fault damaged it.
+    pub fn has_stored(&self, name: &Digest) -> bool {
+        self.rotten.contains(name) || self.is_durable(name)
+    }
+
     /// Flips one bit in the header or the bytes of a chunk. Returns the pack and the offset.
     pub fn rot(&mut self, name: &Digest, draws: &mut Draws) -> Option<(u32, usize)> {
         let (pack, at, bytes) = self.record(name)?;

@@ -158,6 +158,7 @@ impl World {
                 self.blame(fault);
             }
         }
+        self.update_excuses();
     }
 
     pub(super) fn fault_off(&mut self, fault: usize) {
@@ -257,6 +258,7 @@ impl World {
             | FaultKind::Upgrade { .. }
             | FaultKind::PackRot { .. } => {}
         }
+        self.update_excuses();
     }
 
     /// Pauses those of these processes that run.

@@ -24,7 +24,7 @@ pub struct Host {
     pub machine: Option<Box<Outlined<Replica>>>,
     /// The slice of a SQL session that the machine has lent. It comes back in the next flush.
     pub sql_step: Option<Outlined<Box<plait_replica::SqlStep>>>,
-    /// The last time at which the node began a flush while it took itself for cut off.
+    /// The last time at which the node took an input or began a flush while it took itself for cut off.
     pub cut_off_ns: u64,
     pub clock: Clock,
     pub disk: SimDisk,
@@ -172,6 +172,11 @@ impl Host {
 
     pub fn still(&self) -> bool {
         !self.paused.is_empty()
+    }
+
+    /// True if the node is down, lacks its state, or may refuse to apply the log.
+    pub fn is_absent(&self) -> bool {
+        !self.caught_up || self.receives_from.is_some() || self.bad_entry.is_some()
     }
 
     pub fn runs(&self) -> bool {

@@ -5,8 +5,9 @@
 //! Invariant: whenever a checkpoint is reported as done, it is durable, its files hold nothing else, and all its rows have the digest of the state.
 
 use plait_base::kv::{self, Answer, Kv, Op, Part};
-use plait_base::{Bytes, Digest, Draws, SetHash, disk};
+use plait_base::{Bytes, Digest, Draws, Index, SetHash, disk};
 use plait_replica::generations::{Each, Entries, Generations, Medium, side_of};
+use plait_replica::reference::checkpoint_index;
 
 #[derive(Debug, Default, Clone)]
 struct Side {
@@ -167,6 +168,12 @@ impl SimKv {
     pub fn rot_newest(&mut self) -> bool {
         let newest = self.sound().max();
         newest.inspect(|generation| self.0.sides[side_of(*generation)].rot()).is_some()
+    }
+
+    /// The last log entry that a finished checkpoint contains.
+    pub fn newest_index(&self) -> Index {
+        let index_of = |side| checkpoint_index(&self.0.head(side).ok()??.head);
+        (0..2).filter_map(index_of).max().unwrap_or(Index::ZERO)
     }
 
     /// Number of generations that could be opened now.

@@ -12,6 +12,7 @@ pub mod clock;
 pub mod contents;
 pub mod diagram;
 pub mod disk;
+mod excuses;
 mod faults;
 pub mod hand;
 mod host;
@@ -24,6 +25,7 @@ mod packs;
 mod peers;
 pub mod points;
 mod process;
+mod promises;
 pub mod queue;
 mod reference;
 mod space;
@@ -40,6 +42,7 @@ use clock::Clock;
 use faults::Rolling;
 use host::Host;
 use net::{Frame, Net};
+use plait_base::rare::Forcing;
 use plait_base::{BootEpoch, Bytes, ClusterId, Draws, Now, Slot, draw, kv as base_kv};
 use plait_replica::{Input, Limits, Output};
 use queue::Queue;
@@ -104,6 +107,9 @@ pub struct Counts {
     /// `longest_wait_ms` is the longest of these waiting times.
     pub waits_judged: u64,
     pub longest_wait_ms: u64,
+    /// The answers to the clients of models, and those among them for which any excuse was in force.
+    pub answers: u64,
+    pub answers_excused: u64,
 }
 
 /// Options that do not change the run itself.
@@ -134,8 +140,7 @@ pub struct World {
     pub(crate) judge: Judge,
     /// `None` before the first node starts, and in a run without an end, where it would grow for ever.
     observer: Option<reference::LogObserver>,
-    /// The last time at which a node was seen down, or without all data.
-    recovered_ns: u64,
+    excuses: excuses::Excuses,
     loads: Vec<Box<dyn Load>>,
     clients: Vec<Client>,
     clerk: Clerk,
@@ -158,6 +163,7 @@ pub struct World {
     ended_ns: u64,
     pub(crate) counts: Counts,
     pub(crate) marks: Marks,
+    pub(crate) forcing: Forcing,
     pub(crate) trace: Option<Trace>,
     pub(crate) story: Option<Story>,
     pub(crate) diagram: Option<diagram::Diagram>,
@@ -172,6 +178,8 @@ pub struct World {
 const LOOK_NS: u64 = 40_000_000;
 /// Time that must pass after a fault before the simulation counts as fault-free (calm) again.
 const CALM_AFTER_NS: u64 = 2_000_000_000;
+/// No refusal is forced before this time, because the tables are being created.
+const SET_UP_NS: u64 = 2_500_000_000;
 /// Maximum number of events in one run. A run that needs more is in an endless loop.
 const EVENTS_MAX: u64 = 20_000_000;
 
@@ -221,7 +229,7 @@ impl World {
                 ..Judge::new(plan.single)
             },
             observer: None,
-            recovered_ns: 0,
+            excuses: excuses::Excuses::default(),
             loads,
             clients,
             clerk: Clerk::new(),
@@ -239,6 +247,7 @@ impl World {
             ended_ns: 0,
             counts: Counts::default(),
             marks: Marks::default(),
+            forcing: Forcing::new(seed, |site| plan.limits.forced_per_mille(site)),
             trace: options.hash.then(Trace::new),
             story: options.story.map(Story::new),
             diagram: options.diagram.then(diagram::Diagram::default),
@@ -283,6 +292,7 @@ impl World {
         self.now_ns = at_ns;
         self.judge.now_ns = at_ns;
         self.counts.events += 1;
+        self.forcing.may_refuse = at_ns >= SET_UP_NS && !self.ending;
         if self.counts.events > EVENTS_MAX && !self.plan.is_endless() {
             self.judge.broken(
                 "live",
@@ -393,6 +403,7 @@ impl World {
 
     fn look(&mut self) {
         self.after(LOOK_NS, Happening::Look);
+        self.check_obligations();
         let looks = Slot::ALL.map(|slot| self.look_at(slot));
         self.judge.look(&looks);
         let leads = |look: &&Look| look.status.leader == Some(look.slot);
@@ -425,9 +436,6 @@ impl World {
             if let Some(file) = self.host(slot).disk.astray.take() {
                 self.judge.broken("panic", format!("{slot} writes to {file}, which is not on its disk"));
             }
-        }
-        if self.plan.slots().iter().any(|slot| !self.hosts[slot.at()].caught_up) {
-            self.recovered_ns = self.now_ns;
         }
         self.compare_states();
         self.forget_old_entries();

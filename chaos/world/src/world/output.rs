@@ -39,6 +39,7 @@ impl World {
                 if let Err(why) = self.judge.windows.sent(slot, to, lane, &bytes) {
                     self.judge.broken("window", why);
                 }
+                self.check_frame(slot, to, &bytes);
                 self.send(slot, to, lane, bytes);
             }
             Output::Persist(persist) => {
@@ -238,6 +239,8 @@ impl World {
                 self.transfer_failed(slot, index, &why);
             }
             Event::SnapshotReceived { .. } => {
+                // The log may be replaced on disk before the node reports that.
+                self.host(slot).one_generation = true;
                 self.host(slot).receives_from = None;
                 self.counts.snapshots += 1;
             }
@@ -247,7 +250,8 @@ impl World {
                 self.host(slot).one_generation = false;
             }
             Event::CheckpointFailed { .. } => self.host(slot).writes_checkpoint = false,
-            Event::Consensus(Consensus::SnapshotInstalled { .. }) => {
+            Event::Consensus(Consensus::SnapshotInstalled { index }) => {
+                self.check_log_start(slot, index.next());
                 self.host(slot).one_generation = true;
                 self.transfer_installed(slot);
             }
@@ -297,6 +301,8 @@ impl World {
     /// Called after a log was truncated. If another member still lacks entries below `below`, that member will
     /// need a snapshot.
     fn log_cut(&mut self, slot: Slot, below: Index) {
+        self.check_log_start(slot, below);
+
         let lags = |other: Slot| {
             let look = self.look_at(other);
             look.is_some_and(|look| look.status.member.is_some() && look.status.durable_index + 1 < below.0)

@@ -81,6 +81,7 @@ impl World {
             self.observer = Some(LogObserver::new(&config));
         }
         self.open_contents(slot);
+        self.judge.promises.started(slot, self.hosts[slot.at()].kv.newest_index().0);
         self.judge.silences.runs(slot, self.now_ns, &self.limits);
         let host = &self.hosts[slot.at()];
         let boot = Boot { now, disk: &host.disk, kv: &host.kv, contents: host.contents.reader() };
@@ -193,8 +194,7 @@ impl World {
                 host.disk.power_loss(&mut d, tear)
             }
         };
-        let kept = host.disk.journal();
-        kept.iter().for_each(|op| self.judge.acks.durable(slot, op));
+        self.note_durable(slot);
         self.counts.ops_lost += u64::from(loss.lost);
         self.counts.ops_torn += u64::from(loss.torn);
         if loss.lost > 0 {
@@ -215,6 +215,7 @@ impl World {
             self.tell(slot.to_string(), what, None);
         }
         self.hang_up(slot, death == Death::Kill, epoch);
+        self.models().for_each(|model| model.died(slot, epoch));
         self.break_clients(slot);
         true
     }
@@ -266,8 +267,12 @@ impl World {
             Input::Recv { from, .. } => self.judge.silences.heard(slot, *from, self.now_ns),
             _ => {}
         }
-        let Some(machine) = &mut self.hosts[slot.at()].machine else { return };
-        if catch_unwind(AssertUnwindSafe(|| machine.take(now, input))).is_err() {
+        let host = &mut self.hosts[slot.at()];
+        let Some(machine) = &mut host.machine else { return };
+        if machine.is_cut_off(now) {
+            host.cut_off_ns = self.now_ns;
+        }
+        if catch_unwind(AssertUnwindSafe(|| self.forcing.during(|| machine.take(now, input)))).is_err() {
             self.panicked(slot, "while it took an input");
         }
     }
@@ -319,7 +324,6 @@ impl World {
         if let Some(measurement) = self.measure_disk(slot) {
             self.take(slot, now, measurement);
         }
-        self.draw_busy(slot);
         let host = &mut self.hosts[slot.at()];
         let Some(machine) = &mut host.machine else { return };
         if machine.is_cut_off(now) {
@@ -335,11 +339,12 @@ impl World {
             }
             machine.flush(now, &mut out);
         };
-        if catch_unwind(AssertUnwindSafe(work)).is_err() {
+        if catch_unwind(AssertUnwindSafe(|| self.forcing.during(work))).is_err() {
             self.panicked(slot, "while it worked");
             return;
         }
         self.observe(slot);
+        self.watch_leader(slot);
         let before = self.ordered[slot.at()];
         for output in out.drain(..) {
             // After a crash, the remaining outputs of this flush do not happen.
@@ -348,6 +353,7 @@ impl World {
             }
             self.output(slot, now, output);
         }
+        self.check_logged_chunks(slot);
         out.clear();
         self.out = out;
         self.note(|| Note::Worked(slot));
@@ -373,15 +379,6 @@ impl World {
         if host.sql_step.is_some() {
             self.work_soon(slot);
         }
-    }
-
-    /// Draws whether the node refuses proposals until its next flush.
-    fn draw_busy(&mut self, slot: Slot) {
-        let Some(per_mille) = self.plan.limits.proposals_max.and(self.plan.limits.busy_per_mille) else {
-            return;
-        };
-        let is_busy = !self.ending && self.draws(slot, "busy").chance(per_mille);
-        self.hosts[slot.at()].machine.iter_mut().for_each(|machine| machine.refuse_proposals(is_busy));
     }
 
     fn look_after_apply(&mut self, slot: Slot) {
@@ -491,8 +488,7 @@ impl World {
         if let Some(fault) = self.hosts[slot.at()].sync_error.take() {
             let mut d = self.draws(slot, "sync.error");
             let Some(token) = self.host(slot).disk.sync_failed(&mut d) else { return };
-            let kept = self.host(slot).disk.journal();
-            kept.iter().for_each(|op| self.judge.acks.durable(slot, op));
+            self.note_durable(slot);
             self.blame(fault);
             return self
                 .input(slot, Input::DiskFailed { token, why: "input/output error (injected)".to_owned() });
@@ -502,8 +498,7 @@ impl World {
         }
         let Some((token, again)) = self.host(slot).disk.synced() else { return };
         self.counts.syncs += 1;
-        let done = self.host(slot).disk.journal();
-        done.iter().for_each(|op| self.judge.acks.durable(slot, op));
+        let done = self.note_durable(slot);
         if again {
             self.sync_later(slot);
         } else if done.last().is_some_and(ack::is_mark) && self.rot_marked_end(slot) {
@@ -519,8 +514,7 @@ impl World {
     fn disk_full(&mut self, slot: Slot, fault: usize) {
         let mut d = self.draws(slot, "disk.full");
         let Some(token) = self.host(slot).disk.refused(&mut d) else { return };
-        let kept = self.host(slot).disk.journal();
-        kept.iter().for_each(|op| self.judge.acks.durable(slot, op));
+        self.note_durable(slot);
         self.blame(fault);
         let leads = self.look_at(slot).is_some_and(|look| look.status.leader == Some(slot));
         if leads && self.write_under_way(|_| true) {

@@ -5,6 +5,7 @@
 //! Why it must hold: a replicated state depends only on the log before it.
 
 use super::World;
+use super::promises::LoggedChunks;
 use crate::model::{Commit, RequestId};
 use plait_base::{Index, ProposalId, Room, Slot, Term};
 use plait_consensus::Proposal;
@@ -20,6 +21,7 @@ pub(super) struct LogObserver {
     /// Each request of a model's client, with the number of its workload.
     pub requests: BTreeMap<Ticket, (usize, RequestId)>,
     proposals: BTreeMap<ProposalId, (usize, RequestId)>,
+    pub logged_chunks: LoggedChunks,
 }
 
 impl LogObserver {
@@ -29,6 +31,7 @@ impl LogObserver {
             due: BTreeSet::new(),
             requests: BTreeMap::new(),
             proposals: BTreeMap::new(),
+            logged_chunks: LoggedChunks::default(),
         }
     }
 }
@@ -46,11 +49,13 @@ impl World {
                 Observation::Proposed { id, ticket } => {
                     observer.proposals.extend(observer.requests.get(&ticket).map(|request| (id, *request)));
                 }
+                Observation::Committed { index, .. } if index <= observer.reference.index() => {}
                 Observation::Committed { index, term, group } => entries.push((index, term, group)),
             }
         }
 
         for (index, term, group) in entries {
+            self.check_commit(index, term, &group);
             self.follow(index, term, group);
         }
         self.follow_cache_journal(slot);
@@ -66,7 +71,7 @@ impl World {
 
         for (ticket, entry) in machine.take_cache_journal() {
             let id = ticket.and_then(|ticket| observer.requests.get(&ticket)).map(|(_, id)| *id);
-            if let Err(why) = model.cache_ran(id, entry) {
+            if let Err(why) = model.cache_ran(slot, id, entry) {
                 let place = id.map_or(slot.to_string(), |id| id.to_string());
                 return self.judge.broken("model", format!("cache-model, {place}: {why}"));
             }
@@ -82,6 +87,7 @@ impl World {
                 .broken("panic", format!("applying entry {index} panics: {}", crate::run::last_panic()));
         };
 
+        observer.logged_chunks.follow(index, &ops);
         for (number, load) in self.loads.iter_mut().enumerate() {
             let Some(model) = load.model() else { continue };
             let request_of =
@@ -104,6 +110,7 @@ impl World {
     pub(super) fn compare_soon(&mut self, slot: Slot) {
         if let Some(observer) = &mut self.observer {
             observer.due.extend([Room::Store, Room::Cache, Room::Files].map(|room| (slot, room)));
+            observer.logged_chunks.checked[slot.at()] = None;
         }
     }
 

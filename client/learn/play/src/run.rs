@@ -150,7 +150,7 @@ impl Setup {
 
         let plan = match plan {
             Some(plan) => plan,
-            None if self.scenario.is_some() => crate::scenario::plan(),
+            None if let Some(files) = &self.scenario => files.parse()?.1.plan,
             None => self.own_plan(),
         };
         Ok(Plan { play: Some(json!({})), ..plan })

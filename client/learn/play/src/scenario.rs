@@ -21,8 +21,11 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+/// The setting whose value is the seed of the pauses, waits and reruns that the simulator forces.
+pub const RARE_PATHS: &str = "simulator.rare_paths";
+
 /// The playground's plan, with the speeds of a data centre.
-pub(crate) fn plan() -> Plan {
+fn plan() -> Plan {
     let plan = Setup::default().plan().expect("the playground has a plan of its own");
     Plan {
         net: NetPlan { delay_us: 500, jitter_us: 50, ..plan.net },
@@ -63,7 +66,7 @@ impl Drop for Recorder {
 /// Makes a new cluster for each run.
 #[derive(Clone)]
 pub struct Simulator {
-    plan: Plan,
+    pub(crate) plan: Plan,
     pub(crate) settings: Settings,
     options: Options,
 }
@@ -71,22 +74,40 @@ pub struct Simulator {
 impl Simulator {
     /// `overrides` are settings that come after the scenario's own. The caller plants the bug in this process.
     pub fn new(scenario: &Scenario, overrides: &[String], bug: Option<Bug>) -> Res<Simulator> {
-        let set = |settings, text: &str| {
-            nodes::set(settings, text).map_err(|fail| {
-                Fail::usage(format!("the simulator can't set {text}"), fail.why)
-                    .next("for other settings: --live")
-            })
-        };
-
         let plan = plan();
-        let mut settings = nodes::first_settings(&plan, None)?;
+        let settings = nodes::first_settings(&plan, None)?;
+        let options = Options { bug: zoo::world_bug(bug), ..Options::default() };
+        let mut simulator = Simulator { plan, settings, options };
+
         for (place, text) in &scenario.settings {
-            settings = set(settings, text).map_err(|fail| place.locate(fail))?;
+            simulator.set(text).map_err(|fail| place.locate(fail))?;
         }
         for text in overrides {
-            settings = set(settings, text)?;
+            simulator.set(text)?;
         }
-        Ok(Simulator { plan, settings, options: Options { bug: zoo::world_bug(bug), ..Options::default() } })
+        Ok(simulator)
+    }
+
+    fn set(&mut self, text: &str) -> Res<()> {
+        let refuse = |why: String| Fail::usage(format!("the simulator can't set {text}"), why);
+        let Some((RARE_PATHS, seed)) = text.split_once('=').map(|(key, value)| (key.trim(), value.trim()))
+        else {
+            self.settings = nodes::set(self.settings, text)
+                .map_err(|fail| refuse(fail.why).next("for other settings: --live"))?;
+            return Ok(());
+        };
+
+        let seed = seed
+            .parse()
+            .map_err(|_| refuse("a seed is a whole number".into()).next(format!("{RARE_PATHS}=1")))?;
+        self.plan.limits.forced.clear();
+        self.plan.force_hidden_paths(seed);
+        Ok(())
+    }
+
+    pub fn without_rare_paths(mut self) -> Simulator {
+        self.plan.limits.forced.clear();
+        self
     }
 
     pub fn has_galeras_rules(&self) -> bool {

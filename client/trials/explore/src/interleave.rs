@@ -164,7 +164,7 @@ impl Interleaving<'_> {
     fn choose(&self, ready: &[usize]) -> (usize, Turn) {
         let previous =
             self.turns.last().and_then(|turn| turn.chosen).map(usize::from).filter(|it| ready.contains(it));
-        let planned = self.schedule.order.get(self.turns.len()).copied().map(usize::from);
+        let planned = self.schedule.choice(self.turns.len(), ready);
         let chosen = planned.or(previous).unwrap_or(ready[0]);
 
         let is_own_read =

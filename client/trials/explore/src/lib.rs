@@ -3,6 +3,7 @@
 //! A `schedule` names the choices of one run, and `interleave` makes that run on a new simulated cluster. Each choice that the run could
 //! have made differently gives another schedule. `search` tries them on all cores, the simplest first. The scenario's checks judge a
 //! run, or else `serial` does. `finding` writes the first wrong run as a table and as a scenario, which `written` runs.
+//! `sample` tries a few random schedules in place of all.
 //!
 //! Invariant: the verdict depends neither on the number of threads nor on their speed, unless the time runs out.
 //! Source: Musuvathi and Qadeer, "Iterative Context Bounding for Systematic Testing of Multithreaded Programs", 2007.
@@ -12,6 +13,7 @@ mod difference;
 mod finding;
 mod interleave;
 mod outcome;
+mod sample;
 mod schedule;
 mod search;
 mod serial;
@@ -19,6 +21,7 @@ mod sessions;
 mod written;
 
 pub use finding::{Cause, Finding};
+pub use sample::sample;
 pub use schedule::{Bounds, FaultKind};
 pub use search::{Exploration, Limits, Observer, SearchVerdict, explore};
 pub use sessions::Sessions;

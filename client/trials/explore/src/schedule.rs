@@ -3,6 +3,7 @@
 //! Invariant: each schedule within the bounds is the successor of exactly one other, or is one of the first.
 
 use crate::sessions::SESSIONS_MAX;
+use plait_base::Draws;
 use plait_scenario::Moment;
 use plait_words::fail::{Fail, Res};
 use plait_words::fault::word_of;
@@ -136,6 +137,8 @@ pub(crate) struct Schedule {
     /// With the number of its turn.
     pub disturbance: Option<(usize, Disturbance)>,
     pub preemptions: u8,
+    /// If there is one, the turns after those of `order` are drawn from it.
+    pub seed: Option<u64>,
 }
 
 impl Schedule {
@@ -152,8 +155,21 @@ impl Schedule {
             }
         }
 
-        let begin = |nodes| Schedule { nodes, order: Vec::new(), disturbance: None, preemptions: 0 };
+        let begin =
+            |nodes| Schedule { nodes, order: Vec::new(), disturbance: None, preemptions: 0, seed: None };
         placements.into_iter().map(begin).collect()
+    }
+
+    /// The session of this turn, if it need not be that of the turn before.
+    pub fn choice(&self, turn: usize, ready: &[usize]) -> Option<usize> {
+        if let Some(planned) = self.order.get(turn) {
+            return Some(usize::from(*planned));
+        }
+
+        let seed = self.seed?;
+        let switches_per_mille = if seed.is_multiple_of(2) { 1000 } else { 400 };
+        let mut draws = Draws::new(seed, "explore.turn", turn as u64);
+        (turn == 0 || draws.chance(switches_per_mille)).then(|| *draws.pick(ready))
     }
 
     pub fn has_fault(&self) -> bool {

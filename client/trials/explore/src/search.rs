@@ -63,10 +63,10 @@ struct Attempt {
     failures: Vec<Option<String>>,
 }
 
-struct Search<'a> {
+pub(crate) struct Search<'a> {
     simulator: &'a Simulator,
     sessions: &'a Arc<Sessions>,
-    bounds: &'a Bounds,
+    bounds: Bounds,
     serial_runs: SerialRuns,
     observer: &'a dyn Observer,
 }
@@ -85,20 +85,31 @@ fn need_working_checks(recording: &Recording) -> Res<()> {
     Ok(())
 }
 
-impl Search<'_> {
-    /// Makes a run, and returns it with its successors.
-    fn run(&self, schedule: &Schedule) -> Res<(Recording, Vec<Schedule>)> {
+impl<'a> Search<'a> {
+    pub fn new(
+        simulator: &'a Simulator,
+        sessions: &'a Arc<Sessions>,
+        bounds: Bounds,
+        observer: &'a dyn Observer,
+    ) -> Search<'a> {
+        let serial_runs = SerialRuns::new(simulator.clone(), sessions.clone());
+        Search { simulator, sessions, bounds, serial_runs, observer }
+    }
+
+    /// Makes a run, and returns it with its successors, or with the reason why it could not go on.
+    pub fn run(&self, schedule: &Schedule) -> Res<(Recording, Res<Vec<Schedule>>)> {
         let sessions = self.sessions.clone();
         let own = schedule.clone();
         let is_pruned = self.bounds.is_pruned;
         let (turns, recording) = self.simulator.run(Draws::default(), async move |runner| {
-            interleave::run(runner, &sessions, &own, is_pruned).await
+            Ok(interleave::run(runner, &sessions, &own, is_pruned).await)
         })?;
 
-        Ok((recording, schedule.successors(&turns.unwrap_or_default(), self.bounds)))
+        let turns = turns.unwrap_or(Ok(Vec::new()));
+        Ok((recording, turns.map(|turns| schedule.successors(&turns, &self.bounds))))
     }
 
-    fn verdict(&self, recording: Recording) -> Res<SearchVerdict> {
+    pub fn verdict(&self, recording: Recording) -> Res<SearchVerdict> {
         let failed_check = recording.history.iter().find_map(|event| match event {
             Event::Check { step, answer, .. } => Some((step, answer, event.mismatch()?)),
             _ => None,
@@ -127,6 +138,7 @@ impl Search<'_> {
 
     fn attempt(&self, schedule: &Schedule) -> Res<Attempt> {
         let (recording, successors) = self.run(schedule)?;
+        let successors = successors?;
         self.observer.ran(&recording);
         if schedule.order.is_empty() {
             need_working_checks(&recording)?;
@@ -215,8 +227,7 @@ pub fn explore(
     observer: &dyn Observer,
 ) -> Res<Exploration> {
     let began = Instant::now();
-    let serial_runs = SerialRuns::new(simulator.clone(), sessions.clone());
-    let search = Search { simulator, sessions, bounds, serial_runs, observer };
+    let search = Search::new(simulator, sessions, bounds.clone(), observer);
     let mut result =
         Exploration { verdict: SearchVerdict::Valid, runs: 0, runs_with_fault: 0, is_bounded: false };
     let mut frontier = Frontier::default();

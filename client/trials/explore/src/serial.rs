@@ -54,6 +54,7 @@ fn orders(run: &Outcome) -> Vec<Order> {
 
 impl SerialRuns {
     pub fn new(simulator: Simulator, sessions: Arc<Sessions>) -> SerialRuns {
+        let simulator = simulator.without_rare_paths();
         SerialRuns { simulator, sessions, known: Mutex::default(), order_dependences: Mutex::default() }
     }
 

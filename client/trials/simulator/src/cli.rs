@@ -155,6 +155,8 @@ enum Verb {
         #[arg(long)]
         coverage: bool,
     },
+    /// Draw SQL scenarios from seeds, and check that their runs equal serial ones.
+    Scenarios(crate::scenarios::Args),
     /// Run each seed in two processes, and compare all outputs of the nodes.
     Twin {
         #[arg(long, value_parser = seeds)]
@@ -199,7 +201,7 @@ enum Verb {
     Live(Box<live::LiveArgs>),
 }
 
-fn seeds(text: &str) -> Result<Range<u64>, String> {
+pub fn seeds(text: &str) -> Result<Range<u64>, String> {
     let range = match text.split_once("..") {
         Some((from, to)) => from.parse().ok().zip(to.parse().ok()).map(|(from, to)| from..to),
         None => text.parse().ok().map(|n: u64| n..n + 1),
@@ -251,6 +253,7 @@ pub fn main() -> ExitCode {
                 None => code(twin::twin(seeds, &draw, with.as_deref(), json)),
             }
         }),
+        Verb::Scenarios(args) => crate::scenarios::scenarios(&args, json).map(|verdict| code(Ok(verdict))),
         Verb::Zoo(args) => zoo_verb(args, json),
         Verb::Shrink(args) => shrink_verb(args, json),
         Verb::Bank { dir } => bank::bank(&dir, json).map(ExitCode::from),
@@ -513,7 +516,13 @@ fn shrink_verb(args: Shrink, json: bool) -> Answer {
     let Shrink { file, plan, seed, zoo, what, out, runs, time, seeds } = args;
     let budget = shrink::Budget { runs_max: runs, time_max: time };
     if zoo {
-        let bugs = the_zoo(what.bug.as_deref(), &what.profile)?;
+        let mut bugs = the_zoo(what.bug.as_deref(), &what.profile)?;
+        for bug in bugs.extract_if(.., |bug| bug.needs_scenarios()) {
+            eprintln!(
+                "no plan shows {0}; for that: plait chaos scenarios --seeds 1..501 --bug {0}",
+                bug.name()
+            );
+        }
         let table = shrink::table::table(&bugs, seeds, budget, &what.profile, out.as_deref(), json);
         return Ok(code(table));
     }

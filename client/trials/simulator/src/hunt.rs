@@ -8,7 +8,7 @@
 use crate::cli::ToDraw;
 use crate::progress::Progress;
 use crate::replay;
-use plait_world::marks::Mark;
+use plait_world::marks::{Mark, Site};
 use plait_world::plan::{FaultKind, Plan, Point, RECOVERIES};
 use plait_world::run::{OurBug, Report, Verdict, run};
 use serde_json::json;
@@ -46,6 +46,7 @@ struct Sum {
     events: u64,
     with_fault: Vec<u64>,
     with_mark: Vec<u64>,
+    with_path: Vec<u64>,
     at_point: [u64; Point::ALL.len()],
     deaths: u64,
     snapshots: u64,
@@ -57,6 +58,8 @@ struct Sum {
     /// of that run).
     waits: u64,
     longest_wait: (u64, u64),
+    answers: u64,
+    answers_excused: u64,
     our_bug: Option<OurBug>,
 }
 
@@ -75,6 +78,8 @@ impl Sum {
         self.checkpoints += c.checkpoints;
         self.torn_tails += c.torn_tails;
         self.duplicates += c.duplicates_answered;
+        self.answers += c.answers;
+        self.answers_excused += c.answers_excused;
         self.waits += c.waits_judged;
         self.longest_wait = self.longest_wait.max((c.longest_wait_ms, report.seed));
         self.healed_max_ms = self.healed_max_ms.max(c.healed_after_ms);
@@ -91,6 +96,10 @@ impl Sum {
         self.with_mark.resize(Mark::ALL.len(), 0);
         for (sum, mark) in self.with_mark.iter_mut().zip(Mark::ALL) {
             *sum += u64::from(report.marks.has(*mark));
+        }
+        self.with_path.resize(Site::ALL.len(), 0);
+        for (sum, site) in self.with_path.iter_mut().zip(Site::ALL) {
+            *sum += u64::from(report.rare_paths.contains(&site.name()));
         }
         match report.verdict {
             Verdict::Valid => {}
@@ -119,13 +128,29 @@ impl Sum {
         names.filter(|(_, n)| **n * 100 < self.seeds * EFFECT_PERCENT_MIN).map(|(name, _)| *name).collect()
     }
 
-    /// Coverage marks that were never reached.
+    /// Each rare path, with the number of seeds that took it.
+    fn paths(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        Site::ALL.iter().zip(&self.with_path).map(|(site, seeds)| (site.name(), *seeds))
+    }
+
+    /// Coverage marks and rare paths that were never reached.
     fn unreached(&self) -> Vec<&'static str> {
         let marks = Mark::ALL.iter().zip(Mark::NAMES).zip(&self.with_mark);
+        let paths = self.paths().filter(|(_, seeds)| *seeds == 0 && !self.of_recoveries);
         marks
             .filter(|((mark, _), n)| **n == 0 && self.covers_mark(mark))
             .map(|((_, name), _)| *name)
+            .chain(paths.map(|(name, _)| name))
             .collect()
+    }
+
+    /// Returns whether an excuse was in force for a third of the answers, or more.
+    fn excuses_too_much(&self) -> bool {
+        self.answers > 0 && self.answers_excused * 3 >= self.answers
+    }
+
+    fn excused_percent(&self) -> f64 {
+        self.answers_excused as f64 * 100.0 / self.answers.max(1) as f64
     }
 
     fn covers_fault(&self, name: &str) -> bool {
@@ -205,7 +230,7 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
         RECOVERIES => sum.seeds >= FULL_RECOVERY_SEEDS,
         _ => false,
     } && hunt.what.workload.is_none();
-    let thin = full && !(sum.seldom().is_empty() && sum.unreached().is_empty());
+    let thin = full && !(sum.seldom().is_empty() && sum.unreached().is_empty() && !sum.excuses_too_much());
     let verdict = match () {
         // A long hunt fails if it missed a coverage mark or a fault, because that case remains untested.
         _ if !sum.failed.is_empty() || thin => Verdict::Invalid,
@@ -232,12 +257,15 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
             Point::NAMES.iter().zip(sum.at_point).map(|(n, k)| ((*n).to_owned(), json!(k))).collect();
         let marks: serde_json::Map<String, serde_json::Value> =
             Mark::NAMES.iter().zip(&sum.with_mark).map(|(n, k)| ((*n).to_owned(), json!(k))).collect();
+        let paths: serde_json::Map<String, serde_json::Value> =
+            sum.paths().map(|(name, seeds)| (name.to_owned(), json!(seeds))).collect();
         let value = json!({
             "schema": "plait.hunt/1", "profile": hunt.what.profile, "bug": hunt.what.bug, "verdict": verdict.word(),
             "seeds": sum.seeds, "failed": failed, "unknown": sum.unknown, "below_profile": sum.weak.len(),
             "yes": sum.yes, "no": sum.no, "unknown_outcomes": sum.unknown_outcomes, "reads": sum.reads,
-            "seeds_with_fault_in_effect": faults, "faults_too_seldom": sum.seldom(),
+            "seeds_with_fault_in_effect": faults, "faults_too_seldom": sum.seldom(), "seeds_with_rare_path": paths,
             "struck_at_point": points, "seeds_with_mark": marks, "marks_unreached": sum.unreached(), "seconds": seconds, "seeds_per_hour": per_hour,
+            "answers": sum.answers, "answers_excused": sum.answers_excused, "excused_percent": sum.excused_percent(),
             "waits_judged": sum.waits, "longest_wait_ms": sum.longest_wait.0, "longest_wait_seed": sum.longest_wait.1, "cpu_seconds": cpu, "healed_max_ms": sum.healed_max_ms,
         });
         return println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
@@ -258,6 +286,12 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
         let seldom: Vec<&str> = seldom.iter().map(String::as_str).collect();
         println!("  faults in effect in less than {EFFECT_PERCENT_MIN} % of the seeds: {}", listed(&seldom));
         println!("  marks never reached: {}", listed(&unreached));
+        if sum.excuses_too_much() {
+            let percent = 100.0 - sum.excused_percent();
+            println!(
+                "  answers with no excuse in force: {percent:.1} %, and more than two thirds are required"
+            );
+        }
     }
     if !sum.unknown.is_empty() {
         let seeds: Vec<String> = sum.unknown.iter().take(SHOWN_MAX).map(u64::to_string).collect();
@@ -300,6 +334,13 @@ fn coverage(sum: &Sum, cpu: f64) {
         sum.longest_wait.0,
         sum.longest_wait.1
     );
+    if sum.answers > 0 {
+        let percent = sum.excused_percent();
+        println!(
+            "  an excuse was in force for {percent:.1} % of the {} answers that models checked",
+            sum.answers
+        );
+    }
     println!("  fault in effect      seeds       %");
     let (seldom, unreached) = (sum.seldom(), sum.unreached());
     for (name, n) in FaultKind::NAMES.iter().zip(&sum.with_fault) {
@@ -310,14 +351,15 @@ fn coverage(sum: &Sum, cpu: f64) {
     for (name, n) in Point::NAMES.iter().zip(sum.at_point) {
         println!("  {name:<18} {n:>7}");
     }
+
+    let print_reached = |(name, seeds): (&str, u64)| {
+        let never = if unreached.contains(&name) { "  never" } else { "" };
+        println!("  {name:<49} {seeds:>7} {:>7.1}{never}", each(seeds) * 100.0);
+    };
     println!("  mark reached                                        seeds       %");
-    for (name, n) in Mark::NAMES.iter().zip(&sum.with_mark) {
-        println!(
-            "  {name:<49} {n:>7} {:>7.1}{}",
-            each(*n) * 100.0,
-            if unreached.contains(name) { "  never" } else { "" }
-        );
-    }
+    Mark::NAMES.iter().copied().zip(sum.with_mark.iter().copied()).for_each(print_reached);
+    println!("  rare path taken                                     seeds       %");
+    sum.paths().for_each(print_reached);
 }
 
 /// CPU time of this process so far.

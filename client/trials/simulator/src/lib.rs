@@ -24,6 +24,7 @@ mod live;
 mod play;
 mod progress;
 mod replay;
+mod scenarios;
 mod shrink;
 mod test;
 mod twin;

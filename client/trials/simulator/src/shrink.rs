@@ -7,7 +7,7 @@
 //! and idle periods. Finally, keys, limits, clocks, delays and windows are set to simple values.
 
 pub mod aloud;
-mod ddmin;
+pub mod ddmin;
 mod passes;
 pub mod table;
 

@@ -4,7 +4,6 @@
 use crate::cli::ToDraw;
 use crate::progress::Progress;
 use crate::zoo_seeds::RecordedSeeds;
-use plait_world::plan::Plan;
 use plait_world::run::{OurBug, Verdict, run};
 use plait_world::zoo::{self, Bug};
 use serde_json::json;
@@ -173,23 +172,31 @@ fn one(
     }
 
     let control = ToDraw { bug: None, ..draw };
-    let failed_controls = failing_seeds(&control, &found, bug.needs_twins())?;
+    let failed_controls = failing_seeds(&control, &found, bug)?;
     Ok(Row { bug, found, seen_by, others, failed_controls, seconds })
 }
 
 /// Runs the seed that was found in each range, and returns the commands of those that fail.
-fn failing_seeds(draw: &ToDraw, found: &[Option<u64>], twins: bool) -> Result<Vec<String>, OurBug> {
+fn failing_seeds(draw: &ToDraw, found: &[Option<u64>], bug: Bug) -> Result<Vec<String>, OurBug> {
     let mut commands = Vec::new();
     for seed in (0..).zip(found).filter_map(|(range, n)| n.map(|n| range * RANGE + n)) {
-        if first_failure(&draw.plan(seed), twins)?.is_some() {
-            commands.push(draw.command(seed));
+        if first_failure(draw, seed, bug)?.is_some() {
+            let of_scenario = format!("plait chaos scenarios --seeds {seed}");
+            commands.push(if bug.needs_scenarios() { of_scenario } else { draw.command(seed) });
         }
     }
     Ok(commands)
 }
 
-/// Runs a plan, and returns the name of the first check that fails. With `twins`, a second run must be identical.
-fn first_failure(plan: &Plan, twins: bool) -> Result<Option<String>, OurBug> {
+/// Runs a seed as the search for `bug` does, and returns the name of the first check that fails.
+fn first_failure(draw: &ToDraw, seed: u64, bug: Bug) -> Result<Option<String>, OurBug> {
+    if bug.needs_scenarios() {
+        let checked = plait_generate::check(&plait_generate::draw(seed), crate::scenarios::RUNS);
+        return Ok(checked.failure.map(|failure| failure.kind));
+    }
+
+    let plan = &draw.plan(seed);
+    let twins = bug.needs_twins();
     let report = run(plan, twins, None)?;
     if let Some(violation) = report.violations.first() {
         return Ok(Some(violation.invariant.clone()));
@@ -212,7 +219,7 @@ fn search(
     let rest = (1..=seeds).filter(|n| Some(*n) != first);
     for n in first.into_iter().chain(rest) {
         progress.now(format_args!("{}: seed {n} of at most {seeds} in range {}", bug.name(), range + 1));
-        match first_failure(&draw.plan(range * RANGE + n), bug.needs_twins())? {
+        match first_failure(draw, range * RANGE + n, bug)? {
             Some(by) if bug.is_seen_by(&by) => return Ok(Some((n, by))),
             Some(by) => *others.entry(by).or_default() += 1,
             None => {}
@@ -228,10 +235,11 @@ mod tests {
     /// A bug of the simulated disk stands for a real one, which the control run still has.
     #[test]
     fn a_control_run_names_the_seed_that_fails() {
+        let bug = Bug::World(zoo::WorldBug::NoSync);
         let sound = ToDraw { profile: "calm".to_owned(), workload: None, bug: None };
-        assert_eq!(failing_seeds(&sound, &[None, Some(1)], false).unwrap(), [""; 0]);
+        assert_eq!(failing_seeds(&sound, &[None, Some(1)], bug).unwrap(), [""; 0]);
 
         let broken = ToDraw { bug: Some("NoSync".to_owned()), ..sound };
-        assert_eq!(failing_seeds(&broken, &[None, Some(1)], false).unwrap(), [broken.command(RANGE + 1)]);
+        assert_eq!(failing_seeds(&broken, &[None, Some(1)], bug).unwrap(), [broken.command(RANGE + 1)]);
     }
 }

@@ -3,11 +3,11 @@
 //! The log can't tell this, because it carries only changes.
 //! Invariant: keeping a journal changes no answer.
 
-use super::Server;
+use super::{Role, Server};
 use crate::args::{Args, Pipeline};
 use crate::cache::Cache;
 use crate::client::{Client, Door};
-use plait_base::Term;
+use plait_base::{Mono, Term};
 
 /// A term, and the number of a batch in that term.
 pub type BatchId = (Term, u64);
@@ -30,6 +30,20 @@ pub enum JournalEntry {
         client: u64,
     },
     Ran(CommandRun),
+    /// A round of commands begins. `time` is the cache's time, in ms since 1970.
+    Round {
+        at: Mono,
+        role: Role,
+        position: KeysPosition,
+        time: u64,
+    },
+    /// A blocked command has got its answer without running again, as after a time-out.
+    Unblocked {
+        client: u64,
+    },
+    Closed {
+        client: u64,
+    },
     /// The primary has removed a key because of its expiry time, or for want of memory. A removal by a transaction or
     /// script that may write has no entry, because it is one of their changes.
     Removed {

@@ -10,6 +10,7 @@ use crate::client::Client;
 use crate::command::{Cx, Row, flag};
 use crate::fail::{Done, Fail};
 use plait_base::headroom::{self, Headroom, Sizing};
+use plait_base::rare::{self, Site};
 
 /// A change may have one such part of the cluster's lowest budget, because each replica holds it about four times.
 const CHANGE_PARTS: u64 = 16;
@@ -83,6 +84,9 @@ impl Server {
     }
 
     pub(crate) fn admit_change(&self, bytes: u64) -> Done {
+        if bytes > 0 && rare::forced(Site::CacheChangeRefused) {
+            return Err(Fail::from(format!("OOM {}", rare::REFUSAL)));
+        }
         let on_disk = self.headroom.operation_bytes_max();
         if bytes > on_disk {
             return Err(Fail::from(format!(
@@ -118,8 +122,12 @@ impl Server {
 
     /// Refuses to deliver so many entries of streams at once, if that change would be too large.
     pub(crate) fn admit_deliveries(&self, entries: usize) -> Done {
-        self.admit_change(entries as u64 * 2 * ELEMENT_BYTES)
-            .map_err(|_| self.no_memory("The delivery", "Use a lower COUNT"))
+        self.admit_change(entries as u64 * 2 * ELEMENT_BYTES).map_err(|fail| {
+            match fail.0.ends_with(rare::REFUSAL) {
+                true => fail,
+                false => self.no_memory("The delivery", "Use a lower COUNT"),
+            }
+        })
     }
 
     /// Refuses further subscriptions and watched keys of a client that has too many.

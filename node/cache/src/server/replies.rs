@@ -158,6 +158,9 @@ impl Server {
     /// primary again.
     pub fn refuse(&mut self, cache: &mut Cache, before: Mono) {
         let clients = &self.clients;
+        // A client that was closed in the queue may have come back to the replica's port, with the same id.
+        self.ready.retain(|id| clients.get(id).is_some_and(|client| client.door == Door::Primary));
+
         let late = |id: &u64| clients.get(id).is_none_or(|client| client.last <= before);
         let (late, rest): (Vec<u64>, Vec<u64>) = self.ready.iter().copied().partition(late);
         self.ready = rest.into();

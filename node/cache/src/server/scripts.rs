@@ -20,6 +20,7 @@ use crate::value::Blob;
 use crate::zoo::{self, Bug};
 use fragile::Fragile;
 use plait_base::Mono;
+use plait_base::rare::{self, Site};
 use plait_wire::resp::Reply;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -459,8 +460,9 @@ impl Cx<'_> {
                     if script.mark.is_some_and(|mark| self.cache.bytes_since(&mark) > CHANGES_BYTES_MAX) {
                         self.refuse_script(&mut script, "The script has changed too much.");
                     }
-                    if script.mark.is_some_and(|mark| self.admit_since(&mark).is_err()) {
+                    if let Some(Err(fail)) = script.mark.map(|mark| self.admit_since(&mark)) {
                         let why = "The script has changed more than the node's memory (host.memory_bytes_max) or disk allows.";
+                        let why = if fail.0.ends_with(rare::REFUSAL) { rare::REFUSAL } else { why };
                         self.refuse_script(&mut script, why);
                     }
                     if answer.is_too_large() {
@@ -528,6 +530,7 @@ impl Cx<'_> {
 
     /// Suspends the running script or transaction until a later round. Its wave of changes stays open meanwhile.
     pub(super) fn suspend(&mut self, script: Option<(Running, Pipeline)>) {
+        rare::mark(Site::CacheSuspended);
         self.cache.hold_wave(true);
         self.server.scripts.waiting = Some(Box::new(Waiting {
             script,

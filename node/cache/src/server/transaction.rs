@@ -14,6 +14,7 @@ use crate::command::{Cx, Row, flag};
 use crate::fail::{ABORTED, Done, Fail};
 use crate::users::Context;
 use crate::zoo::{self, Bug};
+use plait_base::rare::{self, Site};
 use plait_wire::resp::Reply;
 use std::collections::VecDeque;
 
@@ -49,10 +50,13 @@ impl Cx<'_> {
             return Ok(());
         };
 
+        rare::mark(Site::CacheRolledBack);
         self.cache.return_to(&mark);
         self.server.refresh(self.cache);
         self.wrote = wrote;
-        self.client.db = db;
+        if !zoo::on(Bug::RollbackKeepsDatabase) {
+            self.client.db = db;
+        }
         self.client.closes |= closes;
         Err(refusal.discards_transaction())
     }
@@ -108,8 +112,13 @@ impl Server {
         let Some(queued) = cx.client.queued.take() else { return Err(Fail::new("ERR EXEC without MULTI")) };
         // A watched key that has expired counts as changed. Looking up each key removes it if it has expired.
         for (db, key) in cx.client.watched.clone() {
-            cx.entry_in(db, &key);
+            if !zoo::on(Bug::WatchMissesExpiry) {
+                cx.entry_in(db, &key);
+            }
         }
+        // A replica, or a paused primary, only hides such a key.
+        let has_expired = cx.client.watch_expires.is_some_and(|at| at <= cx.now);
+        cx.client.dirty |= has_expired && !zoo::on(Bug::WatchMissesExpiry);
         cx.server.note_touched(cx.cache, Some(cx.client));
         let dirty = std::mem::take(&mut cx.client.dirty);
         cx.server.unwatch(cx.cache, cx.client);

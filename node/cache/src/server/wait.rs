@@ -1,12 +1,13 @@
 //! Clients that wait for keys: blocked commands, and `WATCH`.
 
-use super::Server;
+use super::{JournalEntry, Server};
 use crate::cache::Cache;
 use crate::client::{Client, Need};
 use crate::command::Cx;
 use crate::keyspace::Touched;
 use crate::table;
 use crate::value::Blob;
+use crate::zoo::{self, Bug};
 use plait_base::Mono;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,6 +45,9 @@ impl Server {
         } else {
             self.waiting.turns += 1;
             blocked.turn = self.waiting.turns;
+            if zoo::on(Bug::NewestWokenFirst) {
+                blocked.turn = u64::MAX - blocked.turn;
+            }
         }
         for (db, key) in &blocked.keys {
             cache.keyspace.watch(*db, key);
@@ -99,7 +103,8 @@ impl Server {
                 }
             }
         }
-        client.dirty = false;
+        client.dirty &= zoo::on(Bug::WatchStaysDirty);
+        client.watch_expires = None;
     }
 
     /// Notifies the watchers of each changed key, and returns the changed keys. The client `running` is not in
@@ -147,7 +152,7 @@ impl Server {
         // Readers of a stream remove nothing, and each may wait for a different entry. So all readers are tried.
         let all_read = *need == Need::Value("stream");
         let mut last = 0;
-        while may_be_met(cache) {
+        while may_be_met(cache) && !zoo::on(Bug::BlockedNotWoken) {
             let waiting = self.waiting.blocked.get(&wanted);
             let next = waiting.and_then(|all| all.range((last + 1, 0)..).next().copied());
             let Some((turn, id)) = next else { return };
@@ -185,7 +190,8 @@ impl Server {
     /// Number of followers that have all writes of this client on disk.
     pub(crate) fn followers_with(&self, cache: &Cache, client: &Client) -> i64 {
         client.written_in(cache).map_or(0, |entry| {
-            self.followers.iter().flatten().filter(|stored| **stored >= entry).count() as i64
+            let count = self.followers.iter().flatten().filter(|stored| **stored >= entry).count() as i64;
+            if count == 1 && zoo::on(Bug::WaitCountsTwo) { 2 } else { count }
         })
     }
 
@@ -195,7 +201,10 @@ impl Server {
         for id in self.waiting.for_followers.iter().filter(is_met).map(|(id, _)| *id).collect::<Vec<_>>() {
             self.unblock_one(cache, id, None);
         }
-        let now = self.at.mono;
+        if zoo::on(Bug::TimeOutTooLate) && self.waiting.until.len() > 1 {
+            return;
+        }
+        let now = if zoo::on(Bug::TimeOutTooEarly) { Mono::MAX } else { self.at.mono };
         while let Some((_, id)) = self.waiting.until.first().copied().filter(|(until, _)| *until <= now) {
             self.unblock_one(cache, id, None);
         }
@@ -213,6 +222,7 @@ impl Server {
         }
         let mut client = self.clients.remove(&id).expect("it was found a moment ago");
         let mut blocked = self.unblock(cache, &mut client).expect("it waits");
+        self.record(|| JournalEntry::Unblocked { client: id });
         match error {
             Some(text) => {
                 self.count_error("UNBLOCKED");
@@ -241,7 +251,9 @@ impl Server {
 impl Cx<'_> {
     /// Begins to watch a key. If the key has expired, removes it first.
     pub(crate) fn watch(&mut self, key: &[u8]) {
-        self.exists(key);
+        if let Some(at) = self.entry(key).map(|entry| entry.expires).filter(|at| *at != 0) {
+            self.client.watch_expires = Some(self.client.watch_expires.map_or(at, |other| other.min(at)));
+        }
         // That removal concerns only those who have watched the key before.
         self.server.wake(self.cache, Some(self.client), self.now);
         self.server.watch(self.cache, self.client, key);

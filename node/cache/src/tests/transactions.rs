@@ -96,3 +96,15 @@ fn a_script_whose_result_is_too_large_rolls_its_transaction_back() {
     assert!(pair.text(1, "EXEC").starts_with("-EXECABORT"));
     assert_eq!(pair.text(2, "EXISTS a"), ":0\r\n");
 }
+
+#[test]
+fn a_watched_key_that_expires_aborts_exec_although_it_is_not_removed() {
+    for (passed_ms, answer) in [(10, "*0"), (100, "*-1")] {
+        let mut pair = Pair::new();
+        pair.open(1);
+        pair.text(1, "SET lock 1 PX 50\nWATCH lock\nCLIENT PAUSE 1000 WRITE");
+
+        pair.now_ms += passed_ms;
+        assert_eq!(pair.text(1, "MULTI\nEXEC").lines().last(), Some(answer));
+    }
+}

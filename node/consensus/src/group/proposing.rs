@@ -3,6 +3,7 @@
 use super::Member;
 use crate::message::Message;
 use crate::proposals::{Proposal, Refusal};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Lane, MemberId, Now, ProposalId, Room, Term};
 use raft::StateRole;
 
@@ -103,7 +104,7 @@ impl Member {
         while in_flight < in_flight_max && !group.queue.is_empty() {
             let list = group.queue.group(self.config.entry_bytes_max);
             let packed = crate::proposals::pack(&list);
-            if group.raw.propose(Vec::new(), packed).is_err() {
+            if rare::forced(Site::GroupPutBack) || group.raw.propose(Vec::new(), packed).is_err() {
                 // Too many bytes are uncommitted. Put the proposals back at the front of the queue until there is space
                 // again.
                 group.queue.put_back(list);

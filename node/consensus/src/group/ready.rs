@@ -9,6 +9,7 @@ use crate::message::Message;
 use crate::proposals;
 use crate::wal::HardState;
 use crate::zoo::{self, Bug};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Index, Lane, MemberId, Now, Slot, Term, disk};
 use raft::eraftpb::{self, MessageType};
 use raft::{RawNode, StateRole};
@@ -33,6 +34,15 @@ impl Observed {
 fn promises_term_alone(kind: MessageType) -> bool {
     use MessageType::*;
     matches!(kind, MsgHeartbeatResponse | MsgRequestPreVote | MsgRequestPreVoteResponse | MsgReadIndex)
+}
+
+/// Returns whether a message need not wait for the writes that are under way.
+fn may_leave_at_once(message: &eraftpb::Message, durable_term: Term) -> bool {
+    match message.get_msg_type() {
+        MessageType::MsgRequestVoteResponse if zoo::on(Bug::VoteBeforeSync) => !message.reject,
+        MessageType::MsgHeartbeatResponse if zoo::on(Bug::TermBeforeSync) => true,
+        kind => promises_term_alone(kind) && Term(message.term) <= durable_term,
+    }
 }
 
 fn lane(message: &eraftpb::Message) -> Lane {
@@ -214,9 +224,7 @@ impl Member {
             std::mem::take(&mut later).into_iter().for_each(|m| self.send_raft(m));
         } else if must_sync || busy {
             let free;
-            (free, later) = later
-                .into_iter()
-                .partition(|m| promises_term_alone(m.get_msg_type()) && Term(m.term) <= durable_term);
+            (free, later) = later.into_iter().partition(|m| may_leave_at_once(m, durable_term));
             free.into_iter().for_each(|m| self.send_raft(m));
         }
         if must_sync {
@@ -274,7 +282,9 @@ impl Member {
         }
         self.deferred.extend(ops);
         let bytes = |op: &disk::Op| if let disk::Op::Write { bytes, .. } = op { bytes.len() } else { 0 };
-        if self.deferred.iter().map(bytes).sum::<usize>() >= DEFERRED_BYTES_MAX {
+        if self.deferred.iter().map(bytes).sum::<usize>() >= DEFERRED_BYTES_MAX
+            || rare::forced(Site::DeferredWriteForced)
+        {
             return self.persist(Vec::new());
         }
         self.token + 1

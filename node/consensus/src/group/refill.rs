@@ -118,6 +118,9 @@ impl Member {
 
     /// The last committed entry that the other nodes need not keep for this one, or for the receiver of its snapshot.
     pub(super) fn stored(&self) -> Index {
+        if zoo::on(Bug::CommittedCountsAsStored) {
+            return self.commit();
+        }
         let own = self.durable_index().min(self.commit());
         match self.group.refill.stage {
             Stage::Receives(index) => own.max(index),

@@ -28,11 +28,17 @@ fn every_planted_bug_is_seen() {
             // These bugs appear only with several nodes, so the simulator must find them.
             Bug::EndedLockWrites
             | Bug::ContentOnOneDisk
+            | Bug::RefusalCountsAsCopy
+            | Bug::OneSyncKeepsAll
             | Bug::SentAgainBlindly
             | Bug::ContentNotAwaited
             | Bug::BackupUnpinsContents
             | Bug::ProofEndsNewerLocks
             | Bug::OwnerWithoutNode
+            | Bug::LockWaiterForgotten
+            | Bug::InterruptIgnored
+            | Bug::HeardNodeLosesLocks
+            | Bug::SilentNodeKeepsLocks
             | Bug::SleepCountsAsSilence => continue,
             // These need a whole node or the simulator's model, so the simulator must find them too.
             Bug::SingleSkipsDisk | Bug::AppendAtOldEnd => continue,

@@ -9,6 +9,7 @@ use crate::pressure::QUEUE_PARTS;
 use crate::rooms::{Pinned, Rooms};
 use crate::space::WASTE_PARTS;
 use plait_base::kv::{self, Part};
+use plait_base::rare::{self, Site};
 use plait_base::{Room, Seqno};
 
 /// Approximate size of one batch of exported rows, in bytes.
@@ -95,7 +96,7 @@ impl Run {
         let batches =
             (lag.min(limits.budget.part(QUEUE_PARTS * 4)) / BATCH_BYTES as u64).clamp(1, BATCHES_MAX) as u32;
         let batches = self.ordered.unwrap_or(batches);
-        let mut budget = limits.step_work_max.saturating_mul(batches);
+        let mut budget = rare::cut(Site::CheckpointCut, limits.step_work_max.saturating_mul(batches));
         let chunk =
             rooms.export(self.made.seqno, *since, &cursor, batches as usize * BATCH_BYTES, &mut budget);
         self.ordered = (chunk.next.as_ref() == Some(&cursor)).then_some(batches);

@@ -11,8 +11,10 @@
 use super::Changing;
 use crate::api::{Reply, Ticket};
 use crate::node::Replica;
+use plait_base::rare::{self, Site};
 use plait_base::{Mono, Now, ProposalId, Seqno};
 use plait_files::op::{Hint, Probe, Waiter};
+use plait_files::zoo::{self, Bug};
 use plait_files::{Answer, Change, Errno, Ino, Lock, Query, Request};
 use std::collections::BTreeMap;
 
@@ -89,11 +91,15 @@ impl Replica {
         if let Some(origin) = locking.waiter().filter(|_| self.tree().may_hold_locks(&locking.lock)) {
             self.send_probe(now, Probe { origin, ino: locking.ino, lock: locking.lock });
         }
+        rare::mark(Site::FileLockAwaited);
         self.files.locks.waiting.push(locking);
     }
 
     /// Interrupts a lock request, because the waiting process received a signal.
     pub(super) fn interrupt_lock(&mut self, waits: u64) {
+        if zoo::on(Bug::InterruptIgnored) {
+            return;
+        }
         self.refuse_waiting(Errno::Interrupted, |locking| locking.waits == Some(waits));
         let named = |(_, request): &mut (Ticket, Request)| matches!(request, Request::Lock { ticket, .. } if *ticket == Some(waits));
         for (ticket, _) in self.files.starting.extract_if(.., named).collect::<Vec<_>>() {
@@ -131,7 +137,7 @@ impl Replica {
 
     /// Acts on applied operations. `unlocked` are the files whose locks have changed.
     pub(super) fn hear_locks(&mut self, now: Now, unlocked: &[Ino], hints: &[Hint]) {
-        if !unlocked.is_empty() {
+        if !unlocked.is_empty() && !zoo::on(Bug::LockWaiterForgotten) {
             self.lock_again(now, |locking| unlocked.contains(&locking.ino));
         }
         for hint in hints {
@@ -180,6 +186,8 @@ impl Replica {
         self.refuse_waiting(Errno::Again, |locking| {
             locking.kept_until.is_some_and(|until| until <= now.mono)
         });
+        self.files.locks.missed |=
+            !self.files.locks.waiting.is_empty() && rare::forced(Site::FileLocksRepeated);
         if self.consensus.leader().is_some() && std::mem::take(&mut self.files.locks.missed) {
             self.lock_again(now, |_| true);
         }

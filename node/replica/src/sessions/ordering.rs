@@ -8,6 +8,7 @@ use crate::api::{Refusal, SessionId};
 use crate::node::Replica;
 use crate::reference::Observation;
 use plait_base::headroom::{self, DISK_FULL};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Mono, Now, ProposalId, Room, Sizing};
 use plait_sql::Error;
 use plait_sql::memory::FULL;
@@ -69,7 +70,7 @@ impl Replica {
         let under_way = self.sessions.ordering.proposed_bytes;
         let is_window_full =
             under_way > 0 && under_way + op.len() as u64 > self.disk.headroom.bytes / UNDER_WAY_PARTS;
-        is_window_full || self.holds_writers(now, Room::Store)
+        is_window_full || self.holds_writers(now, Room::Store) || rare::forced(Site::OperationParked)
     }
 
     fn admit_to_disk(&self, id: SessionId, op: &Bytes) -> Result<(), Error> {
@@ -81,11 +82,14 @@ impl Replica {
         };
 
         let message = if !room.admits(sizing) {
+            rare::mark(Site::DiskRefused);
             DISK_FULL.to_owned()
         } else if change_bytes > room.change_bytes_max() {
             headroom::too_large(change_bytes, room.change_bytes_max(), remedy)
         } else if op_bytes > room.operation_bytes_max() {
             headroom::too_large(op_bytes, room.operation_bytes_max(), remedy)
+        } else if rare::forced(Site::OperationRefused) {
+            rare::REFUSAL.to_owned()
         } else {
             return Ok(());
         };

@@ -15,6 +15,7 @@ use crate::session::Context;
 use crate::session::env::{Env, with_tables};
 use crate::session::vars::Vars;
 use plait_base::{Now, Slot};
+use plait_store::zoo::{self, Bug};
 use plait_store::{ColumnHead, Error, Isolation, Store, TableDef, Txn};
 use sqlparser::ast::{self, SelectItem, SelectItemQualifiedWildcardKind};
 use sqlparser::tokenizer::Span;
@@ -140,7 +141,7 @@ impl Binder<'_, '_> {
         if let [Part::Relation(Relation { source: Source::Derived { is_view, .. }, .. })] =
             &mut joins.parts[..]
         {
-            *is_view = true;
+            *is_view = !zoo::on(Bug::ViewNotLocked);
         }
         Ok((joins, names))
     }

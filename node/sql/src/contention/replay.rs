@@ -15,6 +15,7 @@ use crate::session::work::Working;
 use crate::session::{Context, Flow, Job, Session};
 use crate::statement::Statement;
 use crate::statement::compiled::Parsed;
+use plait_base::rare::{self, Site};
 use plait_store::zoo::Bug;
 use plait_store::{Datum, Done, Error, Isolation, StepResult, Store, zoo};
 use std::sync::Arc;
@@ -79,7 +80,7 @@ impl StatementLog {
 
     fn push(&mut self, part: Part, text_bytes: usize) {
         self.bytes += text_bytes + part.params.iter().map(Datum::bytes).sum::<usize>();
-        if self.parts.len() >= STATEMENTS_MAX || self.bytes > BYTES_MAX {
+        if self.parts.len() >= STATEMENTS_MAX || self.bytes > BYTES_MAX || rare::forced(Site::ReplayGivenUp) {
             return self.forget();
         }
         self.parts.push(part);
@@ -146,12 +147,16 @@ impl Session {
             let same = answer(job, results, &self.vars) == Some(before);
             job.results.truncate(results);
             if !same && !zoo::on(Bug::ReplayBlind) {
+                rare::mark(Site::ReplayDiffered);
                 let replay = self.end_replay(job);
                 self.txn = None;
                 return Flow::Fail(replay.lost);
             }
         }
         let replay = job.replay.as_mut().expect("a replay is under way");
+        if replay.at > 0 && replay.tries_left == REPLAYS_MAX && rare::forced(Site::ReplayRestarted) {
+            return Flow::Fail(Error::Deadlock);
+        }
         let Some(part) = replay.parts.get(replay.at) else {
             let replay = self.end_replay(job);
             self.replays += 1;
@@ -183,6 +188,9 @@ impl Session {
         ) && replay.tries_left > 0
         {
             replay.tries_left -= 1;
+            if zoo::on(Bug::ReplaySkipsStatements) {
+                replay.parts.drain(..replay.at.saturating_sub(1));
+            }
             replay.at = 0;
             let isolation = replay.isolation;
             self.has_ended = error == Error::Deadlock;

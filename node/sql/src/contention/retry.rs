@@ -17,6 +17,7 @@ use crate::session::named::UNLOCK;
 use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, Phase, Progress, RETRIES_MAX, Session};
 use plait_base::Mono;
+use plait_base::rare::{self, Site};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Isolation, Store, Txn};
 use std::ops::ControlFlow;
@@ -58,6 +59,7 @@ impl Session {
         );
         if working.own.is_some() {
             if lost && working.tries_left > 0 {
+                rare::mark(Site::StatementRetried);
                 working.tries_left -= 1;
                 self.has_ended |= error == Error::Deadlock && self.txn.is_none();
                 // An addition conflicts only with a table's lock. As an ordinary update, it waits for that lock.
@@ -77,6 +79,7 @@ impl Session {
             // A retry can still succeed if the transaction has not read the changed row before.
             working.tries_left -= 1;
             txn.forget();
+            rare::mark(Site::WinnerAwaited);
             let waits_for = WaitsFor::Position(*winner, Some(error));
             return self.again(job, working, waits_for);
         } else if error.retry()
@@ -85,6 +88,7 @@ impl Session {
         {
             self.txn = None;
         } else if let Some(txn) = &mut self.txn {
+            rare::mark(Site::StatementUndone);
             if !zoo::on(Bug::FailedStatementStays) {
                 txn.undo();
             }
@@ -154,7 +158,11 @@ impl Session {
     ) -> Result<RowLock, Error> {
         let is_open = working.own.is_none();
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
-        let recorded = txn.record_locks(store, local.held.budget().part(LOCKS_PARTS));
+        let recorded = if has_planted_local_locks(&working.work) {
+            Ok(())
+        } else {
+            txn.record_locks(store, local.held.budget().part(LOCKS_PARTS))
+        };
         let requests = txn.take_requests();
         // A statement that runs beside the open transaction has no locks.
         let is_listed = is_open || requests.len() > 0;
@@ -208,6 +216,7 @@ impl Session {
         let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
         let is_told = working.is_told;
         if !is_told && let Some(name) = table_locks::in_the_way(txn, &self.vars, store) {
+            rare::mark(Site::TableLockAwaited);
             local.queues.wait_for(ctx.connection, Awaited::Table(name));
             return RowLock::Waits;
         }
@@ -218,6 +227,7 @@ impl Session {
         if rows.is_empty()
             || is_told
             || ctx.galera
+            || has_planted_local_locks(&working.work)
             || working.own.as_ref().is_some_and(|own| !own.has_writes())
         {
             return RowLock::Held;
@@ -239,6 +249,7 @@ impl Session {
         if let (None, Some(txn)) = (&working.own, &mut self.txn) {
             txn.forget();
         }
+        rare::mark(Site::RowLockAwaited);
         self.again(job, working, WaitsFor::RowLock(ctx.now.mono))
     }
 
@@ -258,7 +269,11 @@ impl Session {
         if !local.queues.waits(ctx.connection) {
             local.queues.count_wait(ctx.connection, ctx.now.wall);
         }
-        if local.queues.cluster.take_deadlock(ctx.connection) || local.queues.is_victim(ctx.connection) {
+        if local.queues.cluster.take_deadlock(ctx.connection)
+            || local.queues.is_victim(ctx.connection)
+            || zoo::on(Bug::WaiterTakenForVictim) && local.queues.waits(ctx.connection)
+        {
+            rare::mark(Site::DeadlockLost);
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
         let nowait = working.work.is_nowait();
@@ -281,6 +296,8 @@ impl Session {
             }
             return ControlFlow::Continue(working);
         };
+        let is_forced = !nowait && rare::forced(Site::LockWaitExpired);
+        let (what, wait) = if is_forced { (rare::REFUSAL, Duration::ZERO) } else { (what, wait) };
         if ctx.now.mono < since + wait {
             job.phase = Phase::Work(working);
             return ControlFlow::Break(Flow::Return(Progress::Wait(since + wait)));
@@ -294,6 +311,10 @@ impl Session {
         };
         ControlFlow::Break(self.failed(job, working, error, store))
     }
+}
+
+fn has_planted_local_locks(work: &Work) -> bool {
+    zoo::on(Bug::IntoLocksOneNode) && matches!(work, Work::Sql(statement) if statement.is_select_into())
 }
 
 fn not_waiting() -> Error {

@@ -47,8 +47,8 @@ pub struct RowLockTable {
 /// An event that a session waits for. It may originate on any node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Awaited {
-    /// A named lock is taken or released after position `changed`.
-    Lock { changed: Seqno },
+    /// A named lock is taken or released after position `seen`.
+    Lock { seen: Seqno },
     /// The operation at this position is applied.
     Position(Seqno),
     /// The table's lock with this name is released.
@@ -333,8 +333,10 @@ impl RowLockTable {
         let called = &mut self.called;
         self.awaiting.retain(|session, what| {
             let over = match what {
-                Awaited::Lock { changed } => locks_changed > *changed,
+                // A change is counted while it is applied, but a session sees it only once it is published.
+                Awaited::Lock { seen } => locks_changed.min(applied) > *seen,
                 Awaited::Position(seqno) => applied >= *seqno,
+                Awaited::Table(_) if zoo::on(Bug::TableWaiterForgotten) => false,
                 Awaited::Table(name) if store.named_lock_row(name).is_none() => {
                     *what = Awaited::FreeTable;
                     called.push(*session);

@@ -10,6 +10,7 @@ use crate::session::action::{Action, Work};
 use crate::session::named::{Ask, Named};
 use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, RETRIES_MAX, Session};
+use plait_base::rare::{self, Site};
 use plait_store::{Error, Store, names};
 
 /// A statement starves once it has lost so many conflicts against other nodes, and has spent so many units of work.
@@ -46,7 +47,9 @@ impl Session {
             working.losses += 1;
             // A short statement can starve too, if it locks more than it changes.
             let is_last_try = working.tries_left == 0 && own.locks_bytes() > 0;
-            if working.losses >= LOSSES && (working.spent >= SPENT || is_last_try) {
+            if working.losses >= LOSSES && (working.spent >= SPENT || is_last_try)
+                || rare::forced(Site::StatementStarved)
+            {
                 let used = own.tables_used().into_iter().filter_map(|id| store.name_of(id));
                 let tables = used.chain([&table[..]]).filter(|name| !names::is_hidden(name));
                 let ask = Ask::LockTables {

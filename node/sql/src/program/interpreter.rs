@@ -87,6 +87,19 @@ pub fn assign(
     }
 }
 
+/// An error that IGNORE or a lenient mode has turned into a warning keeps its SQLSTATE.
+fn state_of_warning(code: u16) -> &'static str {
+    match code {
+        1048 | 1062 | 1451 | 1452 | 4025 => "23000",
+        1264 => "22003",
+        1292 | 1366 => "22007",
+        1441 => "22008",
+        1365 => "22012",
+        1364 | 1411 => "HY000",
+        _ => "01000",
+    }
+}
+
 impl Activation {
     fn new(
         program: Arc<Program>,
@@ -280,6 +293,7 @@ impl Activation {
         let (code, state) = error.code();
         let fits = |condition: &&Condition| match (condition, &state[..2]) {
             (Condition::Code(wanted), _) => *wanted == code,
+            (Condition::State(wanted), _) if state == "01000" => wanted == state_of_warning(code),
             (Condition::State(wanted), _) => wanted == state,
             (Condition::Warning, class) => class == "01",
             (Condition::NotFound, class) => class == "02",

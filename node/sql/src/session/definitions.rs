@@ -3,8 +3,21 @@
 use super::action::{Action, Drops};
 use super::{Context, Flow, Job, Phase, Progress, Session};
 use crate::ddl::alter::Alter;
+use crate::parse::command::Definition;
 use crate::risks::watch;
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, op};
+
+/// Returns whether the log has refused a definition because another one came first, so that it must be planned again.
+pub(super) fn is_outdated(alter: &Alter, error: &Error) -> bool {
+    match error {
+        Error::SchemaChanged { .. } => true,
+        // The plan has decided what IF NOT EXISTS and OR REPLACE do.
+        Error::TableExists { .. } | Error::NoTable { .. } => {
+            matches!(alter.0, Definition::CreateTable(_) | Definition::CreateView(_))
+        }
+        _ => false,
+    }
+}
 
 impl Session {
     /// Plans a table's new definition, and returns the operation to put into the log.

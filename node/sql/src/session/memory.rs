@@ -6,8 +6,10 @@
 use super::{Flow, Job, Phase, Progress, Session};
 use crate::local::Local;
 use crate::session::work::{WaitsFor, Working};
+use plait_base::rare::{self, Site};
 use plait_base::{Budget, Mono};
 use plait_store::memory::FULL;
+use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Store, Txn};
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -29,6 +31,14 @@ pub(crate) fn admit_growth(budget: &Budget, grows: impl FnOnce() -> bool) -> Res
     }
     let message = budget.refusal("The store is full: more data", "Delete rows, tables, keys or files");
     Err(Error::Sql { code: FULL, state: "HY000", message })
+}
+
+/// Fails as for want of memory, if the simulator forces this site.
+pub(super) fn admit_unless_forced(site: Site) -> Result<(), Error> {
+    if rare::forced(site) {
+        return Err(Error::Sql { code: 1105, state: "HY000", message: rare::REFUSAL.into() });
+    }
+    Ok(())
 }
 
 impl Session {
@@ -54,6 +64,10 @@ impl Session {
         let written = working.own.as_ref().or(self.txn.as_ref()).map_or(0, Txn::memory_bytes);
         let temporary = self.vars.temporary.memory_bytes();
         let [was_written, was_temporary] = std::mem::replace(&mut self.admitted, [written, temporary]);
+
+        if written > was_written || temporary > was_temporary && self.vars.temporary.is_writing() {
+            admit_unless_forced(Site::StatementRefused)?;
+        }
 
         // A statement's own transaction may be smaller than that of the statement before it.
         if written > budget.modest_bytes() && (written > was_written || working.own.is_some()) {
@@ -102,20 +116,22 @@ impl Session {
         self.vars.held.budget().is_freeing() && now.since(since.unwrap_or(now)) < self.vars.lock_wait()
     }
 
-    /// Undoes the statement, so that it holds no memory while it waits.
+    /// Undoes the statement, so that it holds no memory while it waits. `old_bytes` is the size of the old versions.
     pub(super) fn wait_for_memory(
         &mut self,
         job: &mut Job,
         mut working: Box<Working>,
-        store: &Store,
+        old_bytes: u64,
         now: Mono,
     ) -> Flow {
-        if let (None, Some(txn)) = (&working.own, &mut self.txn) {
+        if let (None, Some(txn)) = (&working.own, &mut self.txn)
+            && !zoo::on(Bug::MemoryWaitKeepsWrites)
+        {
             txn.forget();
         }
 
         working.lacks_memory_since.get_or_insert(now);
-        self.again(job, working, WaitsFor::Memory(store.old_bytes()))
+        self.again(job, working, WaitsFor::Memory(old_bytes))
     }
 
     /// Resumes the statement once half of `old_bytes` is freed, or no more is expected.

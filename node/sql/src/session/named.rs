@@ -257,9 +257,8 @@ impl Named {
                 Some(_) => {
                     let now = env.ctx.now.mono;
                     let deadline = *self.deadline.get_or_insert(now + *wait);
-                    if now < deadline {
-                        let changed = env.store.named_locks_changed();
-                        return Ok(Turn::Wait(deadline, Awaited::Lock { changed }));
+                    if now < deadline && !zoo::on(Bug::GetLockDoesNotWait) {
+                        return Ok(Turn::Wait(deadline, next_change(env.store)));
                     }
                     Found::Answer(Some(0))
                 }
@@ -303,7 +302,7 @@ impl Named {
         let now = env.ctx.now.mono;
         let deadline = *self.deadline.get_or_insert(now + wait);
         if now < deadline {
-            return Ok(Turn::Wait(deadline, Awaited::Lock { changed: env.store.named_locks_changed() }));
+            return Ok(Turn::Wait(deadline, next_change(env.store)));
         }
         Err(Error::TimedOut { what: UNLOCK, waited_ms: wait.as_millis() as u64 })
     }
@@ -364,6 +363,13 @@ impl Named {
             None => Ok(Some(StepResult::Done(Done::default()))),
         }
     }
+}
+
+/// The next change of any lock that the session has not seen.
+fn next_change(store: &Store) -> Awaited {
+    let seen =
+        if zoo::on(Bug::UnpublishedReleaseMissed) { store.named_locks_changed() } else { store.applied() };
+    Awaited::Lock { seen }
 }
 
 fn take(

@@ -4,10 +4,11 @@
 //! Invariant: only the last operation commits. If an earlier one fails, the transaction has certainly written nothing.
 
 use super::action::Action;
-use super::memory::admit_growth;
+use super::memory::{admit_growth, admit_unless_forced};
 use super::work::WaitsFor;
 use super::{Context, Flow, Job, Phase, Progress, Session};
-use plait_base::{Budget, Bytes, Seqno, Sizing};
+use plait_base::rare::{self, Site};
+use plait_base::{Budget, Bytes, Mono, Seqno, Sizing};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
 
@@ -78,12 +79,12 @@ impl Session {
         job.rest_on(txn.depends_on());
 
         let (now, since) = (ctx.now.mono, job.lacks_memory_since.take());
+        if since.is_none() && txn.has_writes() && rare::forced(Site::CommitAwaitsMemory) {
+            return self.commit_later(job, txn, then, since, now);
+        }
         match job.send(&txn, store, self.vars.held.budget()) {
             Err(error) if self.may_pass(&error, since, store, now) => {
-                self.txn = Some(txn);
-                job.lacks_memory_since = since.or(Some(now));
-                job.phase = commit_again(then);
-                Flow::Return(Progress::Wait(now + RETRY_AFTER))
+                self.commit_later(job, txn, then, since, now)
             }
             Err(error) => Flow::Fail(error),
             Ok(Some(op)) => {
@@ -91,19 +92,37 @@ impl Session {
                 job.phase = Phase::Commit { txn: Box::new(txn), log, then };
                 Flow::Return(Progress::Order(op))
             }
-            Ok(None) => match txn.certify_unchanged(store, &mut { CERTIFIED_KEYS_MAX }) {
-                Some(Ok(())) => self.committed(job, store, ctx, then),
-                Some(Err(error)) => {
-                    let log = std::mem::take(&mut self.log);
-                    self.replay(job, txn.isolation(), log, then, error, ctx)
+            Ok(None) => {
+                match txn.certify_unchanged(store, &mut rare::cut(Site::CommitCut, CERTIFIED_KEYS_MAX)) {
+                    Some(Ok(())) => self.committed(job, store, ctx, then),
+                    Some(Err(error)) => {
+                        let log = std::mem::take(&mut self.log);
+                        self.replay(job, txn.isolation(), log, then, error, ctx)
+                    }
+                    None => {
+                        rare::mark(Site::CommitPaused);
+                        self.txn = Some(txn);
+                        job.phase = commit_again(then);
+                        Flow::Return(Progress::Yield)
+                    }
                 }
-                None => {
-                    self.txn = Some(txn);
-                    job.phase = commit_again(then);
-                    Flow::Return(Progress::Yield)
-                }
-            },
+            }
         }
+    }
+
+    /// Keeps the transaction open while its COMMIT waits for memory. `since` is the start of the first wait.
+    fn commit_later(
+        &mut self,
+        job: &mut Job,
+        txn: Txn,
+        then: Option<Action>,
+        since: Option<Mono>,
+        now: Mono,
+    ) -> Flow {
+        self.txn = Some(txn);
+        job.lacks_memory_since = since.or(Some(now));
+        job.phase = commit_again(then);
+        Flow::Return(Progress::Wait(now + RETRY_AFTER))
     }
 }
 
@@ -116,6 +135,7 @@ impl Job {
     pub(super) fn send(&mut self, txn: &Txn, store: &Store, budget: &Budget) -> Result<Option<Bytes>, Error> {
         admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };
+        admit_unless_forced(Site::CommitRefused)?;
         let bytes = txn.bytes() + set.locks.iter().map(|lock| lock.bytes() as u64).sum::<u64>();
         let is_large =
             bytes / PIECES_MIN >= self.piece_bytes as u64 || bytes > budget.part(4 * OPERATION_PARTS);
@@ -158,6 +178,7 @@ impl Job {
             return piece;
         }
         self.sending = Some(sending);
+        rare::mark(Site::PieceSent);
         Op::Piece(piece).encode()
     }
 }

@@ -11,6 +11,7 @@ use crate::session::system::System;
 use crate::session::transaction::Characteristics;
 use crate::session::vars::Vars;
 use plait_store::Value;
+use plait_store::zoo::{self, Bug};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -111,7 +112,11 @@ impl Vars {
 
     /// Returns to a saved state, and undoes the current attempt's writes to temporary tables.
     pub fn restore(&mut self, saved: &SavedState) {
+        let row_count = self.state.row_count;
         self.state.clone_from(&saved.state);
+        if zoo::on(Bug::AttemptKeepsRowCount) {
+            self.state.row_count = row_count;
+        }
         self.temporary.undo_unfinished();
 
         self.locals.values.clone_from(&saved.locals);

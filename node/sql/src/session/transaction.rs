@@ -9,6 +9,7 @@ use super::action::{Action, Savepoint, Work};
 use super::vars::Vars;
 use super::{Context, Flow, Job, Session};
 use crate::contention::replay::StatementLog;
+use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, StepResult, Store, Txn};
 
 /// The isolation level and the access mode of a transaction. `None` selects the session's setting.
@@ -114,6 +115,9 @@ impl Session {
         let is_refused = self.txn.is_none() && matches!(error, Some(Error::Sql { code: 1792, .. }));
         let is_used = std::mem::take(&mut self.vars.has_used_table) && !is_refused;
 
+        if zoo::on(Bug::CallUsesUpLevel) && self.vars.locals.called.is_some() {
+            self.vars.reset_next_transaction();
+        }
         match (self.txn_start, is_used) {
             (TransactionStart::Tentative, true) => self.vars.reset_next_transaction(),
             (TransactionStart::Tentative, false) => self.txn = None,

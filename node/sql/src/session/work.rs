@@ -10,6 +10,7 @@ use crate::session::Context;
 use crate::session::action::{Turn, Work};
 use crate::session::env::Env;
 use crate::session::state::SavedState;
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Mono, Seqno};
 use plait_store::{Error, Op, Store, TableId, Txn, Verdict};
 use std::ops::ControlFlow;
@@ -91,6 +92,15 @@ impl Working {
             waits_for,
         })
     }
+
+    /// Returns whether the simulator may undo the statement after this slice. It does so once, so the statement ends.
+    fn may_begin_again(&self, turn: &Turn) -> bool {
+        let is_on_rows = matches!(&self.work, Work::Sql(statement) if statement.is_running());
+        is_on_rows
+            && !self.is_told
+            && self.lacks_memory_since.is_none()
+            && !matches!(turn, Turn::Done(Err(_)))
+    }
 }
 
 impl Session {
@@ -116,6 +126,7 @@ impl Session {
             ControlFlow::Break(flow) => return flow,
         };
         working.waits_for = WaitsFor::Nothing;
+        *budget = rare::cut(Site::StatementCut, *budget);
         let before = *budget;
         let turn = self.slice(job, &mut working, store, local, ctx, budget);
         working.spent += u64::from(before.saturating_sub(*budget));
@@ -132,12 +143,15 @@ impl Session {
             && let Err(error) = self.admit_memory(&working, local)
         {
             if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) {
-                return self.wait_for_memory(job, working, store, ctx.now.mono);
+                return self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono);
             }
             if let Some(txn) = working.own.as_ref().or(self.txn.as_ref()) {
                 watch::if_large(txn, Some(job.text()), &mut self.vars);
             }
             return self.failed(job, working, error, store);
+        }
+        if working.may_begin_again(&turn) && rare::forced(Site::MemoryAwaited) {
+            return self.wait_for_memory(job, working, u64::MAX, ctx.now.mono);
         }
         if let Turn::Done(Err(Error::Conflict { winner, .. })) = &turn
             && working.tries_left > 0
@@ -149,15 +163,18 @@ impl Session {
         }
         match turn {
             Turn::Yield => {
+                rare::mark(Site::StatementPaused);
                 job.phase = Phase::Work(working);
                 Flow::Return(Progress::Yield)
             }
             Turn::Part => {
+                rare::mark(Site::AnswerInParts);
                 (working.tries_left, working.results_before, working.is_told) = (0, 0, true);
                 job.phase = Phase::Work(working);
                 self.part(job, Rest::Rows)
             }
             Turn::Ids(table) => {
+                rare::mark(Site::IdsAwaited);
                 let op = local.ids.reserve(store, table);
                 order(job, working, WaitsFor::Ids(table), op)
             }
@@ -171,7 +188,7 @@ impl Session {
             Turn::Done(Err(error @ Error::Sql { code: 1038, .. }))
                 if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) =>
             {
-                self.wait_for_memory(job, working, store, ctx.now.mono)
+                self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono)
             }
             Turn::Done(Err(error)) if !error.retry() => {
                 working.before.keep_variables(&self.vars);
@@ -199,6 +216,7 @@ impl Session {
             WaitsFor::Nothing | WaitsFor::Position(..) | WaitsFor::RowLock(_) | WaitsFor::Memory(_)
         );
         if free && std::mem::take(&mut job.interrupted) {
+            rare::mark(Site::StatementInterrupted);
             local.queues.count_wait(ctx.connection, ctx.now.wall);
             local.queues.leave(ctx.connection);
             return ControlFlow::Break(self.failed(job, working, interrupted(), store));
@@ -380,7 +398,7 @@ impl Session {
             Ok(None) => self.finished(job, working, ctx, None),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
             Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {
-                self.wait_for_memory(job, working, store, ctx.now.mono)
+                self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono)
             }
             Err(error) => self.failed(job, working, error, store),
         }

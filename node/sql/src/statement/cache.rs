@@ -9,6 +9,7 @@
 use crate::parse::{rows, text};
 use crate::statement::compiled::Parsed;
 use plait_base::lexer::{Kind, Lexer, Token, of_word};
+use plait_base::rare::{self, Site};
 use plait_store::Datum;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -44,7 +45,7 @@ impl Plans {
             return plan.query.clone().map(|query| (query, values));
         }
         let query = read(&text);
-        if self.by_text.len() >= PLANS_MAX {
+        if self.by_text.len() >= PLANS_MAX || !self.by_text.is_empty() && rare::forced(Site::PlanEvicted) {
             let oldest = self.by_text.iter().min_by_key(|(_, plan)| plan.used);
             let oldest = oldest.expect("there are some").0.clone();
             self.by_text.remove(&oldest);

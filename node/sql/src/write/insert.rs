@@ -8,7 +8,7 @@ use crate::execute::{Cursor, Cx, Stop};
 use crate::expr::Expr;
 use crate::function::Checks;
 use crate::parse::bulk::Bulk;
-use crate::write::{RowWrite, Rules, Written, convert, evaluate};
+use crate::write::{RowWrite, Rules, Target, Written, convert, evaluate};
 use plait_store::convert::implicit_default;
 use plait_store::{ColumnType, Datum, Done, Error, IdRun, Value};
 
@@ -72,6 +72,17 @@ fn given_value(
         }
     }
     Ok(Value::Null)
+}
+
+/// Returns whether MySQL's REPLACE would update an equal row, and not delete it. The row then counts once.
+fn replaces_in_place(target: &Target, cx: &mut Cx<'_, '_>) -> bool {
+    let info = &target.table.info;
+    let unique_keys =
+        info.def.indexes.iter().filter(|it| it.unique).count() + usize::from(!info.hidden_key());
+    let is_watched = target.triggers.iter().any(|(event, ..)| *event == super::Event::Delete);
+
+    let (txn, store, _) = cx.env.reader(&target.table);
+    unique_keys == 1 && !is_watched && !txn.has_children(store, info)
 }
 
 impl Inserting {
@@ -240,9 +251,8 @@ impl Inserting {
                 } else {
                     RowWrite::update(key, found, rules)
                 };
-                // As in MySQL, a row that is replaced by an equal one counts once, unless a trigger sees its deletion.
-                let is_watched = target.triggers.iter().any(|(event, ..)| *event == super::Event::Delete);
-                self.unchanged += u64::from(insert.replace && !is_watched && write.found_is(&new.new));
+                let is_kept = insert.replace && write.found_is(&new.new) && replaces_in_place(target, cx);
+                self.unchanged += u64::from(is_kept);
                 if !insert.replace {
                     row[insert.old..][..new.new.len()].clone_from_slice(&write.old);
                     row[insert.new..][..new.new.len()].clone_from_slice(&new.new);

@@ -36,6 +36,22 @@ fn filled() -> (Cluster, Session) {
 }
 
 #[test]
+fn a_new_default_counts_once_for_each_old_layout() {
+    let (mut cluster, mut session) = filled();
+    done(&mut cluster, &mut session, "DELETE FROM t");
+    for _ in 0..20 {
+        done(&mut cluster, &mut session, "ALTER TABLE t ADD note INT");
+        done(&mut cluster, &mut session, "ALTER TABLE t DROP note");
+    }
+    let used = cluster.nodes[0].store.usage().bytes;
+    limit(&mut cluster, used + 20_000);
+
+    let add = |bytes| format!("ALTER TABLE t ADD note VARCHAR(1000) DEFAULT '{}'", "d".repeat(bytes));
+    assert_eq!(code(&mut cluster, &mut session, &add(1000)), 1114);
+    assert_eq!(code(&mut cluster, &mut session, &add(10)), 0);
+}
+
+#[test]
 fn a_full_store_refuses_only_what_makes_it_larger() {
     for (text, expected) in [
         ("INSERT INTO t VALUES (99, 1, '')", 1114),

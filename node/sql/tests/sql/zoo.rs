@@ -20,6 +20,14 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::LastSeenAtCommit | Bug::SameOriginSkipped | Bug::CertWindowOffByOne => SERIAL,
         Bug::ReadKeysDropped | Bug::RangesDropped | Bug::TombstonesForgotten => SERIAL,
         Bug::HashOrder | Bug::ClockRead => return None,
+        Bug::IntoLocksOneNode
+        | Bug::SnapshotStuckBeforeLock
+        | Bug::ViewNotLocked
+        | Bug::CallUsesUpLevel
+        | Bug::UnpublishedReleaseMissed
+        | Bug::ImportForgetsDeletes
+        | Bug::ReplaySkipsStatements
+        | Bug::AttemptKeepsRowCount => return None,
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,
         Bug::PurgedUnderOthers
@@ -32,6 +40,16 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::ResetKeepsTransaction
         | Bug::SnapshotMovesPastScan
         | Bug::SavepointKeepsRewrite
+        | Bug::AlterForgetsValues
+        | Bug::MemoryWaitKeepsWrites
+        | Bug::WaiterTakenForVictim
+        | Bug::GetLockDoesNotWait
+        | Bug::TableWaiterForgotten
+        | Bug::HeldLockFreed
+        | Bug::AbandonedLockStays
+        | Bug::VerdictForgotten
+        | Bug::SmallDiskRemembered
+        | Bug::PeerDownEndsSessions
         | Bug::ExpiredStatementStays => return None,
         Bug::GrowthNotCertified => "memory::of_two_transactions_that_fit_alone_the_second_is_refused",
         Bug::ImportForgetsIndexes | Bug::ImportForgetsDefaults => {

@@ -98,6 +98,7 @@ impl Txn {
 
         match (movable, &self.certified.earlier_holder) {
             _ if !self.is_snapshot_seen || zoo::on(Bug::SnapshotOlderThanLock) => Ok(()),
+            _ if zoo::on(Bug::SnapshotStuckBeforeLock) && self.unlocked.has_read_catalogue => Ok(()),
             (Some(at), Some((winner, table, key))) if *winner > at => {
                 Err(lock_conflict(store.tables[table].info(), key, at, *winner))
             }

@@ -12,6 +12,7 @@ use crate::txn::Txn;
 use crate::txn::locking::{missed_range, with_values};
 use crate::zoo::Bug;
 use crate::{index, key, names, zoo};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Seqno, Slot};
 use std::collections::BTreeSet;
 
@@ -45,7 +46,7 @@ impl UnlockedReads {
         if self.is_last(table, key) {
             return;
         }
-        if self.keys.len() < KEYS_MAX {
+        if self.keys.len() < KEYS_MAX && !rare::forced(Site::ReadsUntracked) {
             self.keys.push((table, key.to_vec()));
         } else {
             self.give_up();
@@ -63,7 +64,7 @@ impl UnlockedReads {
             // An interrupted scan was resumed, so extend the range already recorded for it.
             *last = last.take().zip(to).map(|(a, b)| a.max(b));
             *last_until = until.min(*last_until);
-        } else if self.ranges.len() < RANGES_MAX {
+        } else if self.ranges.len() < RANGES_MAX && !rare::forced(Site::ReadsUntracked) {
             self.ranges.push((table, index, from, to, until));
         } else {
             self.give_up();
@@ -172,7 +173,9 @@ impl Txn {
         if now <= at || self.sees_newest() || self.unlocked.lost_count {
             return false;
         }
-        if self.unlocked.has_read_catalogue && has_other_tables(store, at) {
+        if self.unlocked.has_read_catalogue
+            && (has_other_tables(store, at) || zoo::on(Bug::SnapshotStuckBeforeLock))
+        {
             return false;
         }
         let mut set = WriteSet::default();

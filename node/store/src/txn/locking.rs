@@ -24,6 +24,7 @@ use crate::txn::scan::{Ahead, earlier};
 use crate::txn::{Isolation, Missed, Noted, Part, Scan, Txn, Visitor, Walk};
 use crate::zoo::{self, Bug};
 use crate::{index, key};
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Seqno, Slot};
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -264,7 +265,9 @@ impl Txn {
 
         let was_short = scan.looked <= STEPWISE_MAX;
         scan.looked += u64::from(before - *budget);
-        let is_long = was_short && scan.looked > STEPWISE_MAX && trail.ended != Walk::End;
+        let is_long = was_short
+            && trail.ended != Walk::End
+            && (scan.looked > STEPWISE_MAX || rare::forced(Site::ScanLocksRest));
         if is_long && scan.goes_to_end && rules.gaps && scan.index.is_none() {
             let rest = scan.stretch(trail.last.as_deref(), None);
             self.locking_for(purpose, |txn| txn.lock_searched(scan, rest.clone(), Some(rest), rules.mode));

@@ -69,6 +69,7 @@ impl Txn {
         self.remember_undone(length);
         self.undo_to(length, bytes);
         self.undone = Some(Undone::ToSavepoint);
+        self.unlocked.has_read_catalogue |= zoo::on(Bug::SnapshotStuckBeforeLock);
         Ok(())
     }
 

@@ -13,6 +13,7 @@ use crate::table::TableInfo;
 use crate::txn::locks::Locking;
 use crate::txn::{Isolation, Noted, Range, Txn, Write};
 use plait_base::Seqno;
+use plait_base::rare::{self, Site};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::btree_map;
@@ -227,7 +228,7 @@ impl Txn {
         }
         if !part.ranges.contains(&range) {
             part.ranges.push(range);
-            if part.ranges.len() > READ_RANGES_MAX {
+            if part.ranges.len() > READ_RANGES_MAX || rare::forced(Site::ReadRangesMerged) {
                 part.coarsen();
                 self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
             } else {

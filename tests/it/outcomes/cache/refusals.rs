@@ -12,6 +12,8 @@ use plait_tests::wait;
 
 /// A `quorum` database that no case uses.
 const SELECT_BALLAST: &str = "SELECT 15";
+/// A full cache exceeds its share by almost so much. A disk's share varies a little with the node's other files.
+const EXCESS_BYTES: usize = 1_000_000;
 
 pub struct Refusal {
     pub name: &'static str,
@@ -159,11 +161,18 @@ fn admin(cluster: &Cluster) -> Client {
 }
 
 fn fill_share(cluster: &Cluster) {
-    fill(&mut admin(cluster), 1_000_000);
+    let mut admin = admin(cluster);
+    fill(&mut admin, 1_000_000);
+    // The last items must be small, so that removing one makes little room.
+    admin.ok("RPOP ballast 2");
 }
 
+/// Fills the share, and then exceeds it with one large value, which is admitted as long as any room is left.
 fn add_ballast(admin: &mut Client) {
     fill(admin, 50_000);
+    if admin.pipeline(&[words("EXISTS excess")]) == [Answer::Integer(0)] {
+        make_room_for(admin, &format!("SETRANGE excess {EXCESS_BYTES} x"));
+    }
 }
 
 /// Adds items of this size until one is refused.
@@ -180,21 +189,21 @@ fn fill(admin: &mut Client, bytes: usize) {
     panic!("the cache has no limit");
 }
 
-pub fn has_room(admin: &mut Client) -> bool {
-    admin.ok(SELECT_BALLAST);
-    matches!(admin.pipeline(&[words("APPEND probe x")])[..], [Answer::Integer(_)])
-}
-
-fn remove_some_ballast(admin: &mut Client) {
-    admin.ok(SELECT_BALLAST);
-    // A disk's share is measured now and then, so the ballast may have overshot it.
+/// Removes ballast until this write is admitted.
+fn make_room_for(admin: &mut Client, write: &str) {
     wait::until("the cache has room", PATIENCE, || {
         admin.ok("RPOP ballast");
-        match &admin.pipeline(&[words("APPEND probe x")])[..] {
+        match &admin.pipeline(&[words(write)])[..] {
             [Answer::Integer(_)] => Ok(()),
             other => Err(format!("{other:?}")),
         }
     });
+}
+
+fn remove_some_ballast(admin: &mut Client) {
+    admin.ok(SELECT_BALLAST);
+    admin.ok("DEL excess");
+    make_room_for(admin, "APPEND probe x");
     admin.ok("RPOP ballast 2");
 }
 

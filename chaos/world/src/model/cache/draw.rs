@@ -76,6 +76,11 @@ pub(super) struct Generator {
     keys_per_type: u64,
     databases: &'static [u64],
     large_per_mille: u64,
+    /// The blocking commands of the seed's types, and how often one is drawn on purpose.
+    blocking: Vec<Pattern>,
+    blocking_per_mille: u64,
+    /// True if the seed turns the background removal of expired keys off and on.
+    switches_expiry: bool,
     /// The cache's latest known time, for absolute expiry times.
     pub now_ms: u64,
 }
@@ -99,22 +104,36 @@ impl Generator {
             }
         }
 
+        let blocks = |it: &Pattern| types.contains(&it.section) && !it.is_plain;
         Generator {
+            blocking: sections().flatten().filter(blocks).collect(),
             patterns,
             types,
             keys_per_type: u64::from(keys / 3).max(1),
             databases: draws.pick::<&[u64]>(&[&[0], &[0, 15], &[0, 1], &[0, 0, 1, 2, 3]]),
             large_per_mille: *draws.pick(&[0, 10, 50]),
+            blocking_per_mille: *draws.pick(&[30, 250]),
+            switches_expiry: draws.chance(400),
             now_ms: 0,
         }
     }
 
     /// Draws one command, or the commands of a transaction.
     pub fn sequence(&self, door: Door, draws: &mut Draws) -> Vec<Words> {
+        if !self.blocking.is_empty() && draws.chance(self.blocking_per_mille) {
+            return vec![self.expand(*draws.pick(&self.blocking), door, draws)];
+        }
+
         let steps: &[&str] = match draws.below(20) {
             0 => &["select %db"],
             1 | 2 => &["multi", "*", "*", "exec"],
             3 => &["watch %any |%any", "*", "multi", "*", "exec|exec|exec|discard"],
+            4 if draws.chance(300) => &["*", "wait 1|2|2 1|20|500"],
+            5 if draws.chance(500) => {
+                &["pexpire %any %ms|40|80", "watch %any %any", "*", "multi", "*", "exec"]
+            }
+            6 if self.switches_expiry && draws.chance(100) => &["config set active-expire no|no|yes"],
+            7 => &["multi", "*", "select %db", "*", "*", "exec|exec|exec|discard", "*"],
             _ => return vec![self.command(door, false, draws)],
         };
 

@@ -2,7 +2,7 @@
 //!
 //! Nothing is undone. The versions of a deposed primary are just never committed. Of a batch, only the header is read.
 
-use plait_base::Term;
+use plait_base::{Index, Term};
 use plait_replica::cache::batch::Batch;
 use plait_replica::cache::{BatchId, CommandRun, Door, KeysPosition, Keyspace};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ struct CommittedKeys {
     keys: Rc<Keyspace>,
     /// The cache's time, in ms since 1970.
     time: u64,
+    /// The entry that has committed them.
+    index: Index,
 }
 
 pub(super) struct History {
@@ -22,12 +24,14 @@ pub(super) struct History {
     committed: BTreeMap<BatchId, CommittedKeys>,
     /// The number of committed batches of each term.
     batches: BTreeMap<Term, u64>,
+    /// The term of the last committed entry.
+    pub term: Term,
 }
 
 impl History {
     pub fn new() -> History {
         let committed = BTreeMap::from([(BatchId::default(), CommittedKeys::default())]);
-        History { made: BTreeMap::new(), committed, batches: BTreeMap::new() }
+        History { made: BTreeMap::new(), committed, batches: BTreeMap::new(), term: Term::ZERO }
     }
 
     fn committed_at(&self, batch: BatchId) -> &CommittedKeys {
@@ -48,8 +52,29 @@ impl History {
     }
 
     /// Returns whether the whole wave of this batch is committed.
-    pub fn is_committed(&self, (term, number): BatchId) -> bool {
-        self.committed.range((term, number)..=(term, u64::MAX)).next().is_some()
+    pub fn is_committed(&self, batch: BatchId) -> bool {
+        self.commit_of(batch).is_some()
+    }
+
+    /// The last batch of this batch's wave, and its entry; `None` if the wave is not committed.
+    pub fn commit_of(&self, (term, number): BatchId) -> Option<(BatchId, Index)> {
+        let (last, keys) = self.committed.range((term, number)..=(term, u64::MAX)).next()?;
+        Some((*last, keys.index))
+    }
+
+    /// Returns whether a node at this position has taken the whole wave of this batch from the log.
+    pub fn is_applied(&self, batch: BatchId, position: KeysPosition) -> bool {
+        self.commit_of(batch).is_some_and(|(last, _)| last <= position.applied)
+    }
+
+    /// Returns whether the log has reached a later term without the wave of this batch.
+    pub fn is_lost(&self, batch: BatchId) -> bool {
+        batch.0 < self.term && !self.is_committed(batch)
+    }
+
+    /// The time of the last change that a node at this position has taken from the log.
+    pub fn logged_time(&self, position: KeysPosition) -> u64 {
+        self.committed_at(position.applied).time
     }
 
     /// The batch with a leader's newest change in its term, if any.
@@ -75,7 +100,7 @@ impl History {
     }
 
     /// Follows a batch in a committed entry of `term`.
-    pub fn commit(&mut self, term: Term, batch: &Batch) {
+    pub fn commit(&mut self, term: Term, index: Index, batch: &Batch) {
         let count = self.batches.entry(term).or_default();
         if batch.term != term || batch.number != *count + 1 {
             return;
@@ -87,13 +112,13 @@ impl History {
             let before = self.committed_at(id);
             let keys = self.last_made(id).map_or(&before.keys, |made| &self.made[&made]).clone();
             let time = before.time.max(batch.time);
-            self.committed.insert(id, CommittedKeys { keys, time });
+            self.committed.insert(id, CommittedKeys { keys, time, index });
         }
     }
 
     /// Checks that a follower uses the time of the log, and that a primary is not behind that time.
     pub fn check_time(&self, run: &CommandRun) -> Result<(), String> {
-        let logged = self.committed_at(run.position.applied).time;
+        let logged = self.logged_time(run.position);
         let is_allowed = match run.door {
             Door::Primary => run.time >= logged,
             Door::Replica => run.time == logged || run.position.next.is_some(),

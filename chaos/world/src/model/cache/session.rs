@@ -3,48 +3,51 @@
 //! Where a node has a choice, its answer tells which it has made: a refusal, or the members that `SPOP` takes.
 
 use super::draw::{self, SCRIPT_HEAD_WORDS};
+use super::watches::{self, Abort, KeyChange, WatchedKey};
 use super::{ASYNC_DATABASES, Words, describe, pipeline};
-use plait_replica::cache::{
-    CommandRun, CommandScope, DATABASES, Door, KeysPosition, Keyspace, Standalone, table,
-};
+use plait_replica::cache::{CommandRun, CommandScope, DATABASES, Door, Keyspace, Standalone, table};
 use plait_wire::resp::Answer;
 use std::rc::Rc;
 
 /// Lua rounds larger integers.
 const LUA_INTEGER_MAX: u64 = 1 << 53;
+/// These writes free memory, so no shortage explains their refusal.
+const REMOVALS: &str = "del unlink getdel flushdb flushall lpop rpop lmpop blpop brpop blmpop lrem ltrim hdel srem spop \
+    xack xdel xtrim zrem zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop";
 
 #[derive(Default, Clone)]
 pub(super) struct CacheSession {
-    db: usize,
+    pub db: usize,
     name: Option<Vec<u8>>,
     /// The commands since `MULTI`, and whether any other was refused.
     queued: Option<Vec<Words>>,
     has_failed: bool,
-    /// The position of the first `WATCH`. `EXEC` may give nil at any other position.
-    watches_since: Option<KeysPosition>,
-    /// Databases, keys and their versions. `EXEC` must give nil if one of these has changed.
-    watched: Vec<(usize, Vec<u8>, Option<u64>)>,
+    pub watched: Vec<WatchedKey>,
 }
 
-impl CacheSession {
-    pub fn allow_watched_changes(&mut self) {
-        self.watched.clear();
-    }
-
-    fn unwatch(&mut self) {
-        self.watches_since = None;
-        self.watched.clear();
-    }
+/// The facts about a command that follow from other entries of the journal.
+#[derive(Clone, Copy)]
+pub(super) struct RunContext {
+    /// The effect of the watched keys, if the command is `EXEC`.
+    pub abort: Abort,
+    /// The number of changes that were made before it.
+    pub changes: usize,
+    /// The number of keys that were removed just before its end.
+    pub removals: i64,
 }
 
-/// All streams have the same version, because `WATCH` ignores the changes of their groups.
-fn version(keys: &Keyspace, db: usize, key: &[u8]) -> Option<u64> {
-    keys.db(db).get(key).map(|entry| if entry.value.kind() == "stream" { 0 } else { entry.wave })
+/// Returns whether a shortage can explain this refusal. A read or a removal is refused only for the size of its answer.
+fn may_be_refused(name: &[u8], refusal: &Answer) -> bool {
+    let is_removal = REMOVALS.split(' ').any(|it| it.as_bytes() == name);
+    let takes_memory = matches!(name, b"acl" | b"watch" | b"eval_ro" | b"evalsha_ro" | b"fcall_ro");
+    let is_of_answer = matches!(refusal, Answer::Error(text) if text.contains("The answer"));
+    may_write(name) && !is_removal || takes_memory || is_of_answer
 }
 
 /// Returns whether an answer says that memory or disk space is short.
 pub(super) fn is_refusal(answer: &Answer) -> bool {
-    matches!(answer, Answer::Error(text) if text.contains("OOM ") || text.contains("host.memory_bytes_max"))
+    let signs = ["OOM ", "host.memory_bytes_max", plait_base::rare::REFUSAL];
+    matches!(answer, Answer::Error(text) if signs.iter().any(|sign| text.contains(sign)))
 }
 
 pub(super) fn run_alone(
@@ -56,6 +59,10 @@ pub(super) fn run_alone(
     let bytes =
         standalone.run(keys, scope, pipeline(&[words.to_vec()]).take_next().expect("it is a command"));
     Answer::read(&mut &bytes[..]).ok().flatten().expect("each command has an answer")
+}
+
+fn is_script(name: &[u8]) -> bool {
+    name.starts_with(b"eval") || name.starts_with(b"fcall")
 }
 
 fn status(text: &str) -> Answer {
@@ -103,10 +110,12 @@ pub(super) struct Execution<'a> {
     standalone: &'a mut Standalone,
     session: &'a mut CacheSession,
     run: &'a CommandRun,
+    context: RunContext,
     /// True inside a transaction that can write.
     is_in_transaction: bool,
     is_in_script: bool,
     pub keys: Rc<Keyspace>,
+    pub changes: Vec<KeyChange>,
     pub was_refused: bool,
     /// True if the answer may depend on an `async` database.
     pub uses_async: bool,
@@ -118,11 +127,14 @@ impl<'a> Execution<'a> {
         session: &'a mut CacheSession,
         keys: Rc<Keyspace>,
         run: &'a CommandRun,
+        context: RunContext,
     ) -> Self {
         Execution {
             standalone,
             session,
             run,
+            context,
+            changes: Vec::new(),
             is_in_transaction: false,
             is_in_script: false,
             keys,
@@ -151,7 +163,7 @@ impl<'a> Execution<'a> {
             (b"exec", Some(_)) => return self.check_exec(words, found),
             (b"discard", Some(_)) => {
                 session.queued = None;
-                session.unwatch();
+                session.watched.clear();
                 status("OK")
             }
             (b"reset", _) => {
@@ -176,15 +188,18 @@ impl<'a> Execution<'a> {
     fn check_exec(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
         let session = &mut *self.session;
         let queued = session.queued.take().expect("a transaction has begun");
-        let may_abort = session.watches_since.is_some_and(|since| since != self.run.position);
-        let must_abort = session.watched.iter().any(|(db, key, old)| version(&self.keys, *db, key) != *old);
-        session.unwatch();
+        session.watched.clear();
 
         self.was_refused = is_refusal(found);
+        if self.was_refused {
+            self.changes.push((None, Abort::Allowed));
+        }
+
         match found {
             _ if session.has_failed || self.was_refused => compare(words, found, &error("EXECABORT")),
-            _ if must_abort => compare(words, found, &Answer::Nil),
-            Answer::Nil if may_abort => Ok(()),
+            _ if self.context.abort == Abort::Required => compare(words, found, &Answer::Nil),
+            Answer::Nil if self.context.abort == Abort::Allowed => Ok(()),
+            Answer::Nil => Err("EXEC gets nil, although no watched key has changed".to_owned()),
             Answer::List(answers) if answers.len() == queued.len() => {
                 self.is_in_transaction = self.run.door == Door::Primary;
                 queued.iter().zip(answers).try_for_each(|(words, found)| self.check_command(words, found))
@@ -196,9 +211,13 @@ impl<'a> Execution<'a> {
     fn check_command(&mut self, words: &Words, found: &Answer) -> Result<(), String> {
         if is_refusal(found) {
             self.was_refused = true;
+            if is_script(&words[0]) {
+                self.changes.push((None, Abort::Allowed));
+            }
             return match self.is_in_transaction {
                 true => Err(format!("a transaction went on after {} got {found:?}", describe(words))),
-                false => Ok(()),
+                false if may_be_refused(&words[0], found) => Ok(()),
+                false => Err(format!("{} adds nothing, but gets {found:?}", describe(words))),
             };
         }
 
@@ -206,7 +225,7 @@ impl<'a> Execution<'a> {
             b"select" => self.select(&words[1]),
             b"watch" => self.watch(&words[1..]),
             b"unwatch" => {
-                self.session.unwatch();
+                self.session.watched.clear();
                 status("OK")
             }
             b"client" if words[1] == b"getname" => {
@@ -217,16 +236,20 @@ impl<'a> Execution<'a> {
                 status("OK")
             }
             // The answer depends on the followers, and is checked when it leaves.
-            b"wait" if self.run.door == Door::Primary => return Ok(()),
+            b"wait" if self.run.door == Door::Primary => match found {
+                Answer::Integer(0..=2) => return Ok(()),
+                _ if self.run.answer.is_empty() => return Ok(()),
+                _ => return Err(format!("{} gets {found:?}", describe(words))),
+            },
+            b"dbsize" if self.run.door == Door::Replica => self.count_keys(words, found),
             b"spop" => self.pop_members(words, found),
-            name if name.starts_with(b"eval") || name.starts_with(b"fcall") => {
-                return self.check_script(words, found);
-            }
+            name if is_script(name) => return self.check_script(words, found),
             _ => self.call(words),
         };
 
-        let is_rounded = |it: &Answer| matches!(it, Answer::Integer(n) if n.unsigned_abs() > LUA_INTEGER_MAX);
-        if self.is_in_script && is_rounded(&expected) {
+        let is_rounded =
+            |it: &Answer| matches!(it, Answer::Integer(n) if n.unsigned_abs() >= LUA_INTEGER_MAX);
+        if self.is_in_script && is_rounded(&expected) && is_rounded(found) {
             return Ok(());
         }
         compare(words, found, &expected)
@@ -236,7 +259,21 @@ impl<'a> Execution<'a> {
         let CommandRun { door, time, .. } = *self.run;
         let scope = CommandScope { door, db: self.session.db, time, woken_by: self.run.woken_by.clone() };
         self.uses_async |= ASYNC_DATABASES.contains(&scope.db) || matches!(&words[0][..], b"move" | b"copy");
-        run_alone(self.standalone, &mut self.keys, &scope, words)
+
+        let before = self.keys.clone();
+        let answer = run_alone(self.standalone, &mut self.keys, &scope, words);
+        self.changes.extend(watches::changes(&before, &self.keys));
+        answer
+    }
+
+    /// Runs `DBSIZE` for a reader. It may count expired keys that a later command of its transaction has removed.
+    fn count_keys(&mut self, words: &Words, found: &Answer) -> Answer {
+        match (self.call(words), found) {
+            (Answer::Integer(left), Answer::Integer(count)) => {
+                Answer::Integer((*count).clamp(left, left + self.context.removals))
+            }
+            (expected, _) => expected,
+        }
     }
 
     fn select(&mut self, number: &[u8]) -> Answer {
@@ -249,13 +286,14 @@ impl<'a> Execution<'a> {
 
     fn watch(&mut self, keys: &[Vec<u8>]) -> Answer {
         let db = self.session.db;
-        self.session.watches_since.get_or_insert(self.run.position);
-
-        // A client of the replica's port stays connected if an `async` write is lost, and that loss is no change for it.
-        if self.run.door == Door::Primary || !ASYNC_DATABASES.contains(&db) {
-            self.session
-                .watched
-                .extend(keys.iter().map(|key| (db, key.clone(), version(&self.keys, db, key))));
+        for key in keys {
+            let expires = self.keys.db(db).get(key).map(|entry| entry.expires);
+            self.session.watched.push(WatchedKey {
+                key: (db, key.clone()),
+                position: self.run.position,
+                changes: self.context.changes,
+                expires: expires.filter(|at| *at > self.run.time),
+            });
         }
         status("OK")
     }
@@ -265,7 +303,7 @@ impl<'a> Execution<'a> {
         let before = self.keys.clone();
         let own_choice = self.call(words);
         let count = elements(&own_choice).len();
-        if Rc::ptr_eq(&before, &self.keys) || elements(found).len() != count {
+        if count == 0 || Rc::ptr_eq(&before, &self.keys) || elements(found).len() != count {
             return own_choice;
         }
 
@@ -295,6 +333,7 @@ impl<'a> Execution<'a> {
         // Without commands, the script gives its version or its error.
         let empty = self.call(&head);
         let (Answer::List(version), Answer::List(answers)) = (&empty, found) else {
+            self.changes.push((None, Abort::Allowed));
             return compare(words, found, &empty);
         };
         let commands: Vec<&[Vec<u8>]> = words[SCRIPT_HEAD_WORDS..].split_inclusive(|it| it == b";").collect();

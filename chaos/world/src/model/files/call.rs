@@ -17,6 +17,10 @@ pub struct Call {
     pub logged: Option<Logged>,
     /// The number of states when the request got a definite answer.
     pub answered_at: Option<usize>,
+    /// True if an interrupt has reached the node while the request waited for a lock.
+    pub is_interrupted: bool,
+    /// The time without faults for which it has waited needlessly since its last attempt.
+    pub overdue_ns: u64,
 }
 
 pub struct Logged {
@@ -27,7 +31,15 @@ pub struct Logged {
 
 impl Call {
     pub fn new(request: Request) -> Call {
-        Call { request, oldest: 0, oldest_on_node: 0, logged: None, answered_at: None }
+        Call {
+            request,
+            oldest: 0,
+            oldest_on_node: 0,
+            logged: None,
+            answered_at: None,
+            is_interrupted: false,
+            overdue_ns: 0,
+        }
     }
 
     /// The ticket of a request that may wait for a lock.
@@ -43,6 +55,11 @@ impl Call {
             }
             _ => None,
         }
+    }
+
+    /// Returns whether the request needs an operation in the log.
+    pub fn proposes(&self) -> bool {
+        operation(&self.request, Slot::ALL[0], 0, Time(0)).is_some()
     }
 
     pub fn has_verdict(&self) -> bool {

@@ -1,12 +1,13 @@
 //! Leads owners of `fcntl` locks into deadlocks, and checks that the nodes break them.
 
 use super::FilesModel;
-use crate::model::{Causes, RequestId};
+use crate::model::RequestId;
+use crate::world::MS;
 use plait_base::{Draws, Slot};
 use plait_replica::tree::{Ino, Lock, Request};
 
-/// Without a fault, a deadlock ends within so many entries of the files.
-const DEADLOCK_ENTRIES_MAX: usize = 30;
+/// Without a fault, a deadlock ends within this time.
+const DEADLOCK_NS_MAX: u64 = 500 * MS;
 
 fn owner(lock: &Lock) -> (Slot, u64) {
     (lock.slot, lock.owner)
@@ -37,20 +38,21 @@ impl FilesModel {
         })
     }
 
-    pub(super) fn check_deadlocks(&mut self, causes: Causes) -> Result<(), String> {
+    pub(super) fn check_deadlocks(&mut self, calm_ns: u64) -> Result<(), String> {
         let pair = self.waits().find_map(|(id, _, wanted, blocker)| {
             let other =
                 self.waits().find(|it| owner(&it.2) == owner(&blocker) && owner(&it.3) == owner(&wanted))?;
             Some([id, other.0])
         });
-        let Some(pair) = pair.filter(|_| !causes.fault && !self.has_few_proposals) else {
+        let Some(pair) = pair.filter(|_| calm_ns > 0 && !self.has_few_proposals) else {
             self.deadlock = None;
             return Ok(());
         };
 
-        let now = self.history.states.len();
         self.deadlock.take_if(|(known, _)| *known != pair);
-        if now - self.deadlock.get_or_insert((pair, now)).1 > DEADLOCK_ENTRIES_MAX {
+        let (_, waited_ns) = self.deadlock.get_or_insert((pair, 0));
+        *waited_ns += calm_ns;
+        if *waited_ns > DEADLOCK_NS_MAX {
             return Err(format!(
                 "{} and {} wait for each other's locks, and neither fails",
                 pair[0], pair[1]

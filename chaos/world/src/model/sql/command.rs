@@ -1,5 +1,6 @@
 //! The commands of a client, and their requests.
 
+use super::constraint::Constraint;
 use super::rows::{Statement, TEMPORARY};
 use super::text::{SqlWriter, create_table, sql, step, table};
 use plait_base::ProposalId;
@@ -30,6 +31,13 @@ pub enum Via {
 }
 
 #[derive(Debug, Clone)]
+pub struct Alteration {
+    pub text: String,
+    /// The table's constraint afterwards; `None` if that stays.
+    pub constraint: Option<Constraint>,
+}
+
+#[derive(Debug, Clone)]
 pub enum Command {
     Run(Statement, Via),
     /// Asks for the next part of an answer.
@@ -57,7 +65,7 @@ pub enum Command {
     /// MySQL's COM_RESET_CONNECTION. Later answers come in parts of so many bytes, unless that is 0.
     Reset(usize),
     /// Changes a table's definition, and keeps its rows.
-    Alter(usize, &'static str),
+    Alter(usize, Alteration),
     Truncate(usize),
     /// A statement that commits implicitly, and changes no row of the model.
     Committing(&'static str),
@@ -97,6 +105,12 @@ fn run(statement: &Statement, via: Via) -> Request {
 }
 
 impl Command {
+    /// The table and the constraint, if the command replaces one.
+    pub fn constraint(&self) -> Option<(usize, Constraint)> {
+        let Command::Alter(table, alteration) = self else { return None };
+        Some((*table, alteration.constraint?))
+    }
+
     pub fn request(&self) -> Request {
         match self {
             Command::Run(statement, via) => run(statement, *via),
@@ -130,7 +144,7 @@ impl Command {
                 part_bytes: *bytes,
                 ..Client::default()
             })),
-            Command::Alter(number, change) => sql(format!("ALTER TABLE {} {change}", table(*number))),
+            Command::Alter(number, change) => sql(format!("ALTER TABLE {} {}", table(*number), change.text)),
             Command::Truncate(number) => sql(format!("TRUNCATE {}", table(*number))),
             Command::Resolve(id) => {
                 sql(format!("SELECT FIELD(WSREP_TRX_STATUS('{id}'), 'committed', 'rolled back')"))

@@ -1,8 +1,9 @@
 //! Draws the commands of SQL clients. Each seed leaves some kinds out, and makes others frequent.
 
+mod definitions;
 mod rare;
 
-use super::command::{Command, Via};
+use super::command::{Alteration, Command, Via};
 use super::rows::{
     Access, Filter, ID, INDEXED, OnDuplicate, Order, PADDING, Row, Statement, TABLES, UNIQUE, VALUE,
     VALUE_LIMIT, Verb,
@@ -61,6 +62,8 @@ pub struct Generator {
     rare_kinds: Vec<RareKind>,
     rare_per_mille: u64,
     kill_per_mille: u64,
+    /// The share of the commands that change a definition or a setting.
+    pub definitions_per_mille: u64,
     pub has_check: bool,
     /// True if transactions only write, so that a node may replay them at COMMIT.
     has_blind_transactions: bool,
@@ -122,6 +125,7 @@ impl Generator {
             rare_kinds: swarm(&rare::WEIGHTS, draws),
             rare_per_mille,
             kill_per_mille: rare_per_mille / 100 * *draws.pick(&[0, 10, 30]),
+            definitions_per_mille: 0,
             has_check: rare_per_mille == 0 || draws.chance(500),
             has_blind_transactions: rare_per_mille > 0 && draws.chance(300),
             is_narrow: rare_per_mille > 0 && draws.chance(600),
@@ -154,6 +158,9 @@ impl Generator {
         {
             return command;
         }
+        if self.definitions_per_mille > 0 && draws.chance(self.definitions_per_mille) {
+            return self.definition_or_setting(draws);
+        }
         if self.has_rare_commands() && draws.chance(self.rare_per_mille) {
             return self.rare_command(session, draws);
         }
@@ -181,7 +188,13 @@ impl Generator {
             Kind::Isolation => Command::SessionIsolation(*draws.pick(&LEVELS)),
             Kind::Reset => Command::Reset(0),
             Kind::Define if draws.chance(150) => Command::Truncate(draws.below(TABLES as u64) as usize),
-            Kind::Define => Command::Alter(draws.below(TABLES as u64) as usize, draws.pick::<&str>(&ALTERS)),
+            Kind::Define => {
+                let table = draws.below(TABLES as u64) as usize;
+                Command::Alter(
+                    table,
+                    Alteration { text: (*draws.pick(&ALTERS)).to_owned(), constraint: None },
+                )
+            }
         }
     }
 

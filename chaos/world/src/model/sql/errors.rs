@@ -2,19 +2,41 @@
 
 use super::SqlModel;
 use super::command::{Command, Via};
+use super::constraint::ROW_ERRORS;
 use super::history::Pending;
-use super::rows::{Answer, CHECK_FAILED, DUPLICATE_KEY};
+use super::rows::Answer;
 use super::session::SessionState;
-use crate::model::Causes;
+use super::waits::locked_tables;
+use crate::model::{Causes, RequestId};
 use plait_sql::Error;
+use plait_store::named;
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;
 const INTERRUPTED: u16 = 1317;
 const NOT_WAITING: u16 = 3572;
+const TIMED_OUT: u16 = 1205;
+
+/// NOWAIT waits this long for the leader's queues.
+const GRANT_MS: u64 = 1000;
 
 fn says_committed(error: &Error) -> bool {
     matches!(error, Error::Sql { message, .. } if message.starts_with("the transaction is committed"))
+}
+
+/// The error without the results that came before it.
+fn last_of(error: &Error) -> &Error {
+    if let Error::After { error, .. } = error { error } else { error }
+}
+
+/// Returns whether a command may need an operation in the log.
+pub(super) fn may_propose(session: &SessionState, command: &Command) -> bool {
+    match command {
+        Command::Run(..) if session.open.is_some() => session.ends_snapshot(command),
+        Command::Run(..) => !locked_tables(session, command).is_empty(),
+        Command::GetLock(_) | Command::ReleaseLock(_) => true,
+        _ => session.is_committed_by(command),
+    }
 }
 
 /// Returns whether the error denies something that the request has done.
@@ -39,7 +61,9 @@ impl SqlModel {
         match pending.command {
             Command::Run(_, Via::Counting) => session.variable = None,
             // A procedure can be stopped after its statement has succeeded.
-            Command::Run(_, Via::Call) if code == INTERRUPTED && (session.is_killed || causes.fault) => {
+            Command::Run(_, Via::Call)
+                if code == INTERRUPTED && self.has_cause(session, pending, last_of(error), causes) =>
+            {
                 session.is_in_doubt = true;
                 return Ok(());
             }
@@ -53,7 +77,9 @@ impl SqlModel {
             session.is_in_doubt = session.is_committed_by(&pending.command);
             return Ok(());
         }
-        if let (Command::Run(statement, _), DUPLICATE_KEY | CHECK_FAILED) = (&pending.command, code) {
+        if let Command::Run(statement, _) = &pending.command
+            && ROW_ERRORS.contains(&code)
+        {
             return self.check_answer(session, pending, statement, Answer::Error(code));
         }
 
@@ -80,24 +106,62 @@ impl SqlModel {
         Ok(())
     }
 
+    /// Returns whether a leader has taken this lock from a connection's node, and had a reason for that.
+    pub(super) fn has_lost(&self, id: RequestId, name: &str) -> bool {
+        self.reasons.locks.was_given_away(id.slot, name, self.connections[&id.connection].opened_at)
+    }
+
     fn has_cause(&self, session: &SessionState, pending: &Pending, error: &Error, causes: Causes) -> bool {
-        let oldest = session.open.as_ref().and_then(|it| it.oldest).unwrap_or(pending.oldest);
-        let locks_tables = self.generator.locks_tables();
+        let id = pending.id;
+        let oldest = self.entries[session.open.as_ref().and_then(|it| it.oldest).unwrap_or(pending.oldest)];
+        let was_table_locked = self.reasons.locks.was_held(named::OF_TABLE, oldest);
+        let was_redefined = self.reasons.defined > oldest;
+        let may_be_busy = self.limits.proposals_max.is_some() && may_propose(session, &pending.command);
+
+        let tables = locked_tables(session, &pending.command);
+        let has_local_holder = || self.rivals.has_local_holder(id, &tables, causes.asked_ns);
+        let has_holder = || self.rivals.has_holder(id, &tables, causes.asked_ns);
+
         match error {
-            _ if says_committed(error) => causes.fault || self.limits.proposals_max.is_some() || locks_tables,
-            Error::Conflict { .. } if locks_tables => true,
-            Error::Conflict { .. } | Error::NewerRow { .. } | Error::SchemaChanged { .. } => {
-                self.history.newest() > oldest
+            _ if self.limits.has_forced(&error.to_string()) => true,
+            _ if pending.command.constraint().is_some()
+                && pending.answers.contains(&Answer::Error(error.code().0)) =>
+            {
+                true
             }
-            // These depend on the locks and the commits of other workloads too.
-            Error::Deadlock | Error::TooOld { .. } => true,
+            Error::Sql { code: TIMED_OUT, .. } if says_committed(error) => causes.outage || may_be_busy,
+            _ if says_committed(error) => causes.outage || was_table_locked || was_redefined,
+            Error::Conflict { key, .. } if key.contains("LOCK TABLES") => was_table_locked,
+            Error::Conflict { key, winner, .. } | Error::NewerRow { key, winner, .. } => {
+                // The marks of locks up to the horizon may be gone, so a node must assume one.
+                let is_purged = key.ends_with("(locked)") && *winner <= self.reasons.horizon;
+                is_purged || self.reasons.has_won(*winner, oldest)
+            }
+            Error::SchemaChanged { .. } => was_redefined,
+            // A transaction without changes is certified by its own node.
+            Error::TooOld { read_at, horizon }
+                if pending.uncommitted.is_some() && *horizon <= self.reasons.horizon =>
+            {
+                read_at < horizon
+            }
+            Error::TooOld { read_at, horizon } => read_at < horizon && self.reasons.too_old.contains(&id),
+            Error::Deadlock => self.rivals.has_waiter(id, causes.asked_ns),
             // A statement can't wait for a lock once it has sent rows.
-            Error::TimedOut { waited_ms: 0, .. } if !pending.earlier_parts.is_empty() => true,
-            Error::TimedOut { what, waited_ms: 1000 } if what.contains("for a row") => true,
-            Error::NotPrimary { .. } | Error::TimedOut { .. } | Error::LockLost { .. } => causes.fault,
-            Error::Busy { .. } => self.limits.proposals_max.is_some(),
-            Error::TooLarge { got, .. } => self.limits.writeset_bytes_max.is_some_and(|max| *got > max),
-            Error::Sql { code: NOT_WAITING, .. } => matches!(pending.command, Command::Run(_, Via::NoWait)),
+            Error::TimedOut { waited_ms: 0, .. } if !pending.earlier_parts.is_empty() => has_local_holder(),
+            Error::TimedOut { what, waited_ms: 1000 } if what.contains("for a row") => {
+                has_holder() || causes.outage
+            }
+            Error::NotPrimary { .. } | Error::TimedOut { .. } => causes.outage,
+            Error::LockLost { name } => self.has_lost(id, name),
+            Error::Busy { .. } => may_be_busy,
+            Error::TooLarge { got, .. } if !tables.is_empty() => {
+                self.limits.writeset_bytes_max.is_some_and(|max| *got > max)
+            }
+            Error::Sql { code: NOT_WAITING, .. }
+                if matches!(pending.command, Command::Run(_, Via::NoWait)) =>
+            {
+                has_local_holder() || causes.has_waited(GRANT_MS) && (has_holder() || causes.outage)
+            }
             Error::Sql { code: INTERRUPTED, .. } => session.is_killed || causes.low_memory,
             Error::Sql { code: 1038 | 1041 | 1105, .. } => causes.low_memory,
             Error::Sql { code: 1114, .. } => causes.low_memory || causes.low_disk,

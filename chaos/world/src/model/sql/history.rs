@@ -1,8 +1,9 @@
 //! The committed states of the model's tables, and the requests that may still add one.
 
 use super::command::Command;
+use super::constraint::State;
 use super::locks::{Holders, Lock};
-use super::rows::{Answer, Rows, TABLES};
+use super::rows::{Answer, TABLES};
 use super::text::{stored_name, stored_rows};
 use super::transaction::Transaction;
 use crate::model::{Commit, RequestId};
@@ -14,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A request that has reached a node, and has no definite answer yet.
 pub struct Pending {
+    pub id: RequestId,
     pub command: Command,
     /// The newest state that was acknowledged at its arrival.
     pub oldest: usize,
@@ -27,16 +29,16 @@ pub struct Pending {
     pub locks: Vec<Lock>,
     /// The results that its client has got so far, if the answer comes in parts.
     pub earlier_parts: Vec<StepResult>,
-    /// The answers of its last statement that fit its commit.
+    /// The answers of its last statement that fit its commit, and the error that the rows demand of a refused ALTER.
     pub answers: BTreeSet<Answer>,
 }
 
 /// A state that an entry's operations may have made, and the answers that their requests must then get.
-type Candidate = (Rows, Vec<(RequestId, Option<Answer>)>);
+type Candidate = (State, Vec<(RequestId, Option<Answer>)>);
 
 pub struct History {
     /// The empty tables, and then the state after each entry with an operation on them.
-    pub states: Vec<Rows>,
+    pub states: Vec<State>,
     pub pending: BTreeMap<RequestId, Pending>,
     /// For each operation in the log: true if it was done, and false if it was refused or has only prepared a commit.
     pub verdicts: BTreeMap<ProposalId, bool>,
@@ -60,10 +62,21 @@ fn is_fenced(op: &Op, store: &Store) -> bool {
     }
 }
 
+/// The state after a command's operation that commits no transaction; `None` if the log must refuse it.
+fn redefined(mut state: State, command: &Command) -> Option<State> {
+    if let Command::Truncate(table) = command {
+        state.rows.retain(|key, _| key.0 != *table);
+    }
+    if let Some((table, constraint)) = command.constraint() {
+        state.constraints[table] = constraint;
+    }
+    state.is_sound().then_some(state)
+}
+
 impl History {
     pub fn new() -> History {
         History {
-            states: vec![Rows::new()],
+            states: vec![State::default()],
             pending: BTreeMap::new(),
             verdicts: BTreeMap::new(),
             preparations: BTreeSet::new(),
@@ -74,6 +87,14 @@ impl History {
 
     pub fn newest(&self) -> usize {
         self.states.len() - 1
+    }
+
+    /// Returns whether an ALTER has not added its constraint, and the table did not have that anyway.
+    pub fn lacks_constraint(&self, pending: &Pending) -> bool {
+        let Some((table, constraint)) = pending.command.constraint() else { return false };
+        let was_there =
+            self.states[pending.oldest..].iter().any(|state| state.constraints[table] == constraint);
+        !pending.has_changed_definition && !was_there
     }
 
     /// Checks that `store` has a state that the commits of one entry may give.
@@ -88,20 +109,23 @@ impl History {
                 self.pieces.insert(*seqno, self.written_tables(&op));
             }
 
-            self.preparations.extend(is_preparation(&op).then_some(commit.op.id));
-            let is_done = matches!(verdict, Verdict::Done { .. }) && !is_preparation(&op);
+            let prepares = is_preparation(&op) || self.is_lock_of_starving(id, &op, store);
+            self.preparations.extend(prepares.then_some(commit.op.id));
+            let is_done = matches!(verdict, Verdict::Done { .. }) && !prepares;
             self.verdicts.insert(commit.op.id, is_done);
             if is_done {
                 let before = candidates
                     .unwrap_or_else(|| BTreeSet::from([(self.states[self.newest()].clone(), Vec::new())]));
                 candidates = Some(self.apply(id, &op, store, before).map_err(|why| format!("{id} {why}"))?);
+            } else if matches!(op, Op::Alter(_)) {
+                self.note_refused_alter(id, candidates.as_ref());
             }
         }
         let Some(candidates) = candidates else { return Ok(()) };
 
         let stored = stored_rows(store).map_err(|why| format!("the tables can't be read: {why}"))?;
-        if candidates.iter().all(|(rows, _)| *rows != stored) {
-            let (rows, answers) = candidates.first().expect("each commit was possible");
+        let Some((state, _)) = candidates.iter().find(|(state, _)| state.rows == stored) else {
+            let (State { rows, .. }, answers) = candidates.first().expect("each commit was possible");
             let differing: BTreeSet<_> =
                 rows.keys().chain(stored.keys()).filter(|key| rows.get(key) != stored.get(key)).collect();
             let [found, expected] =
@@ -111,14 +135,34 @@ impl History {
                 "after {} the store has {found:?}, and the model {expected:?}",
                 requests.join(" and ")
             ));
-        }
+        };
+        self.states.push(state.clone());
 
-        for (id, answer) in candidates.into_iter().filter(|(rows, _)| *rows == stored).flat_map(|(_, it)| it)
+        for (id, answer) in
+            candidates.into_iter().filter(|(state, _)| state.rows == stored).flat_map(|(_, it)| it)
         {
             self.pending.get_mut(&id).expect("it has just committed").answers.extend(answer);
         }
-        self.states.push(stored);
         Ok(())
+    }
+
+    /// Returns whether the operation locks the tables of a statement that keeps losing conflicts.
+    fn is_lock_of_starving(&self, id: RequestId, op: &Op, store: &Store) -> bool {
+        self.pending.get(&id).is_some_and(|it| matches!(it.command, Command::Run(..)))
+            && self.written_tables(op).into_iter().any(|table| store.name_of(table) == Some(named::TABLE))
+    }
+
+    /// Notes the error that the rows at this place in the log give to an ALTER.
+    fn note_refused_alter(&mut self, id: RequestId, candidates: Option<&BTreeSet<Candidate>>) {
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+        let Some((table, constraint)) = pending.command.constraint() else { return };
+
+        let states = match candidates {
+            Some(candidates) => candidates.iter().map(|(state, _)| state).collect(),
+            None => Vec::from_iter(self.states.last()),
+        };
+        let codes = states.into_iter().filter_map(|state| constraint.refusal(&state.rows, table));
+        pending.answers.extend(codes.map(Answer::Error));
     }
 
     fn written_tables(&self, op: &Op) -> Vec<TableId> {
@@ -166,22 +210,21 @@ impl History {
         };
 
         let mut after = BTreeSet::new();
-        for (mut rows, answers) in before {
-            let outcomes = match (&transaction, &pending.command) {
-                (Some(transaction), _) => transaction.commits(&self.states, &rows),
-                (None, Command::Truncate(table)) => {
-                    rows.retain(|key, _| key.0 != *table);
-                    vec![(rows, None)]
-                }
-                (None, _) => vec![(rows, None)],
+        for (state, answers) in before {
+            let outcomes = match &transaction {
+                Some(transaction) => transaction.commits(&self.states, &state),
+                None => Vec::from_iter(redefined(state, &pending.command).map(|state| (state, None))),
             };
             after.extend(
-                outcomes.into_iter().map(|(rows, answer)| (rows, [&answers[..], &[(id, answer)]].concat())),
+                outcomes.into_iter().map(|(state, answer)| (state, [&answers[..], &[(id, answer)]].concat())),
             );
         }
 
         if after.is_empty() {
-            return Err("commits, although its isolation level requires a conflict".to_owned());
+            return Err(match transaction {
+                Some(_) => "commits, although its isolation level requires a conflict".to_owned(),
+                None => format!("succeeds, although the rows do not allow {:?}", pending.command.request()),
+            });
         }
         Ok(after)
     }

@@ -1,6 +1,7 @@
 //! The meaning of statements on rows, for one client and plain maps. There are no indexes, versions or locks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use super::constraint::{Constraint, State};
+use std::collections::BTreeMap;
 
 /// The positions of the columns: the primary key, a unique key, a secondary index, a checked value, and a text's length.
 pub const ID: usize = 0;
@@ -99,11 +100,6 @@ impl Filter {
     }
 }
 
-pub fn has_duplicates(rows: &Rows) -> bool {
-    let mut seen = BTreeSet::new();
-    rows.iter().any(|(key, row)| row[UNIQUE].is_some() && !seen.insert((key.0, row[UNIQUE])))
-}
-
 impl Statement {
     pub fn writes(&self) -> bool {
         !matches!(self.verb, Verb::Select(..) | Verb::Count)
@@ -117,15 +113,33 @@ impl Statement {
         (self.table + 1) % TABLES
     }
 
-    /// Returns the answer, and the rows that the statement writes. `None` is a deleted row.
-    pub fn run(&self, rows: &Rows) -> (Answer, BTreeMap<Key, Option<Row>>) {
-        let mut matching = self.filter.select(rows, self.table);
-        let mut table = Table {
+    fn target(&self, rows: &Rows, constraint: Constraint) -> Table {
+        Table {
             number: self.table,
             has_check: self.has_check,
+            constraint,
             rows: rows.clone(),
             written: BTreeMap::new(),
-        };
+        }
+    }
+
+    /// Returns whether an addition gets this error if it begins with another row than in [`run`](Self::run).
+    pub fn may_fail_early(&self, rows: &Rows, constraint: Constraint, code: u16) -> bool {
+        let Verb::Add(column, n) = self.verb else { return false };
+        let fails = |row| self.target(rows, constraint).add(row, column, n) == Err(code);
+        self.filter.select(rows, self.table).into_iter().any(fails)
+    }
+
+    pub fn may_answer(&self, state: &State, answer: &Answer) -> bool {
+        let constraint = state.constraints[self.table];
+        self.run(&state.rows, constraint).0 == *answer
+            || matches!(answer, Answer::Error(code) if self.may_fail_early(&state.rows, constraint, *code))
+    }
+
+    /// Returns the answer, and the rows that the statement writes. `None` is a deleted row.
+    pub fn run(&self, rows: &Rows, constraint: Constraint) -> (Answer, BTreeMap<Key, Option<Row>>) {
+        let mut matching = self.filter.select(rows, self.table);
+        let mut table = self.target(rows, constraint);
 
         let affected: Result<u64, u16> = match &self.verb {
             Verb::Select(_, order) => {
@@ -145,7 +159,11 @@ impl Statement {
             Verb::Set(column, value) => {
                 matching.into_iter().map(|row| table.update(row, *column, *value)).sum()
             }
-            Verb::Add(column, n) => matching.into_iter().map(|row| table.add(row, *column, *n)).sum(),
+            Verb::Add(column, n) => {
+                // In this order, no row meets a unique value that is about to move away.
+                matching.sort_by_key(|row| row[*column].map(|value| -value * n.signum()));
+                matching.into_iter().map(|row| table.add(row, *column, *n)).sum()
+            }
             Verb::Delete => {
                 matching.iter().for_each(|row| table.delete(row));
                 Ok(matching.len() as u64)
@@ -163,6 +181,7 @@ impl Statement {
 struct Table {
     number: usize,
     has_check: bool,
+    constraint: Constraint,
     rows: Rows,
     written: BTreeMap<Key, Option<Row>>,
 }
@@ -170,10 +189,16 @@ struct Table {
 impl Table {
     /// The rows that have a key of `row`. That of the primary key comes first.
     fn rivals(&self, row: &Row) -> Vec<Row> {
-        let filters = [ID, UNIQUE].into_iter().filter_map(|column| Some(Filter::Equal(column, row[column]?)));
-        let mut rivals: Vec<Row> =
-            filters.flat_map(|filter| filter.select(&self.rows, self.number)).collect();
-        rivals.dedup();
+        let rows = Filter::All.select(&self.rows, self.number);
+        let mut rivals = Vec::new();
+        for key in [Constraint::Unique(&[ID]), Constraint::Unique(&[UNIQUE]), self.constraint] {
+            let Some(value) = key.unique_value(row) else { continue };
+            for other in &rows {
+                if key.unique_value(other) == Some(value) && !rivals.contains(other) {
+                    rivals.push(*other);
+                }
+            }
+        }
         rivals
     }
 
@@ -188,6 +213,12 @@ impl Table {
     }
 
     fn insert(&mut self, row: Row, how: OnDuplicate) -> Result<u64, u16> {
+        let row = if how == OnDuplicate::Ignore { self.constraint.adjust(row) } else { row };
+        match self.constraint.admit(&row) {
+            Err(_) if how == OnDuplicate::Ignore => return Ok(0),
+            admitted => admitted?,
+        }
+
         let rivals = self.rivals(&row);
         match (rivals.first(), how) {
             (Some(_), OnDuplicate::Fail) => Err(DUPLICATE_KEY),
@@ -196,7 +227,7 @@ impl Table {
             (None, _) | (_, OnDuplicate::Replace) => {
                 rivals.iter().for_each(|rival| self.delete(rival));
                 self.put(row);
-                Ok(1 + rivals.iter().filter(|rival| **rival != row).count() as u64)
+                Ok(1 + rivals.len() as u64)
             }
         }
     }
@@ -212,6 +243,7 @@ impl Table {
         self.delete(&row);
         row[column] = value;
 
+        self.constraint.admit(&row)?;
         if self.has_check && row[VALUE] >= Some(VALUE_LIMIT) {
             return Err(CHECK_FAILED);
         }

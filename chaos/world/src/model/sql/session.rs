@@ -1,6 +1,7 @@
 //! The state of a session as its client knows it, and what each command does to it.
 
 use super::command::Command;
+use super::constraint::Constraint;
 use super::locks::Lock;
 use super::rows::{Answer, Rows, Statement, TEMPORARY};
 use super::transaction::{Mode, Savepoint, Transaction};
@@ -29,7 +30,7 @@ pub struct SessionState {
     is_locked_for_reading: bool,
     /// True once the procedure may have prepared a statement, whose number the client does not know.
     pub has_called: bool,
-    /// True once a KILL QUERY was sent for this session. It can arrive late.
+    /// True if a KILL QUERY was sent for its present request.
     pub is_killed: bool,
     /// True after an error that leaves open how much of a command was done. The client then resets its connection.
     pub is_in_doubt: bool,
@@ -89,7 +90,7 @@ impl SessionState {
             None => committed,
         };
 
-        let (answer, written) = statement.run(rows);
+        let (answer, written) = statement.run(rows, Constraint::None);
         for (key, row) in written {
             rows.remove(&key);
             rows.extend(row.map(|row| (key, row)));
@@ -193,9 +194,7 @@ impl SessionState {
                 self.open = Some(Transaction { oldest: Some(oldest), ..Transaction::new(mode) });
                 self.is_locked_for_reading = true;
             }
-            Command::Reset(_) => {
-                *self = SessionState { is_killed: self.is_killed, ..SessionState::default() }
-            }
+            Command::Reset(_) => *self = SessionState::default(),
             Command::Run(..)
             | Command::More
             | Command::ExecuteUnknown(_)

@@ -1,6 +1,7 @@
 //! Writes the model's statements as SQL, and reads the answers.
 
 use super::command::Via;
+use super::constraint::Constraint;
 use super::rows::{
     Access, Answer, Filter, ID, OnDuplicate, Order, PADDING, Row, Rows, Statement, TABLES, TEMPORARY,
     VALUE_LIMIT, Verb,
@@ -27,6 +28,38 @@ pub fn create_table(number: usize, has_check: bool) -> String {
         "CREATE {kind} {} (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT{check}, pad TEXT, KEY k (k))",
         table(number)
     )
+}
+
+/// The changes of an ALTER that replaces a table's constraint, whichever it has.
+pub fn constrain(number: usize, constraint: Constraint, has_check: bool) -> String {
+    let nulls = if constraint == Constraint::NotNull { "NOT NULL" } else { "NULL" };
+    let padding = match constraint {
+        Constraint::ShortPadding(length) => format!("VARCHAR({length})"),
+        _ => "TEXT".to_owned(),
+    };
+    let mut changes = vec![
+        "DROP INDEX IF EXISTS once".to_owned(),
+        format!("DROP CONSTRAINT IF EXISTS below{number}"),
+        format!("MODIFY u INT {nulls}"),
+        format!("MODIFY pad {padding}"),
+    ];
+
+    // A new definition of this column would drop its CHECK.
+    if !has_check {
+        let kind = if constraint == Constraint::TinyValue { "TINYINT" } else { "INT" };
+        changes.push(format!("MODIFY v {kind}"));
+    }
+    match constraint {
+        Constraint::Unique(columns) => {
+            let names: Vec<_> = columns.iter().map(|column| COLUMNS[*column]).collect();
+            changes.push(format!("ADD UNIQUE once ({})", names.join(", ")));
+        }
+        Constraint::Below(column, limit) => {
+            changes.push(format!("ADD CONSTRAINT below{number} CHECK ({} < {limit})", COLUMNS[column]));
+        }
+        _ => {}
+    }
+    changes.join(", ")
 }
 
 pub fn sql(text: impl Into<String>) -> Request {

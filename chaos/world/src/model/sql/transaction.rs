@@ -3,7 +3,8 @@
 //! A client can't know which snapshot it got. So the model runs the transaction on each state that the level allows, and
 //! keeps the runs that give the client's answers. The rules are those of `docs/reference/transactions.md`.
 
-use super::rows::{Answer, Filter, ID, Key, Row, Rows, Statement, Verb, has_duplicates};
+use super::constraint::State;
+use super::rows::{Answer, Filter, ID, Key, Row, Rows, Statement, Verb};
 use plait_sql::Isolation;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -59,35 +60,39 @@ pub struct Execution {
 }
 
 impl Execution {
-    fn over(&self, committed: &Rows) -> Rows {
-        let mut rows = committed.clone();
+    fn over(&self, committed: &State) -> State {
+        let mut rows = committed.rows.clone();
         for (key, (_, now)) in &self.writes {
             match now {
                 Some(row) => rows.insert(*key, *row),
                 None => rows.remove(key),
             };
         }
-        rows
+        State { rows, ..*committed }
     }
 
     /// Runs one more statement. `None` if its answer is not the client's.
-    fn then(&self, executed: &Executed, committed: &Rows, isolation: Isolation) -> Option<Execution> {
+    fn then(&self, executed: &Executed, committed: &State, isolation: Isolation) -> Option<Execution> {
         let statement = &executed.statement;
         let seen = self.over(committed);
-        let (answer, written) = statement.run(&seen);
+        let constraint = seen.constraints[statement.table];
+        let (answer, written) = statement.run(&seen.rows, constraint);
         match (&executed.answer, &answer) {
             // If another node has taken a unique value, an UPDATE can fail in two ways. The order of its rows decides.
-            (Some(Answer::Error(_)), Answer::Error(_)) if has_duplicates(&seen) => {}
+            (Some(Answer::Error(_)), Answer::Error(_)) if !seen.is_sound() => {}
+            (Some(Answer::Error(code)), _) if statement.may_fail_early(&seen.rows, constraint, *code) => {
+                return Some(Execution { answer: executed.answer.clone(), ..self.clone() });
+            }
             (Some(heard), _) if *heard != answer => return None,
             _ => {}
         }
 
         let mut next = self.clone();
         for (key, now) in written {
-            next.writes.entry(key).or_insert((committed.get(&key).copied(), None)).1 = now;
+            next.writes.entry(key).or_insert((committed.rows.get(&key).copied(), None)).1 = now;
         }
         if let Some(filter) = certified(statement, &answer, isolation) {
-            let rows = filter.select(committed, statement.table);
+            let rows = filter.select(&committed.rows, statement.table);
             next.locked.push((statement.table, filter, rows));
         }
         next.answer = Some(answer);
@@ -99,12 +104,12 @@ impl Execution {
     }
 
     /// The state after a commit on top of `current`; `None` if certification must refuse that.
-    pub fn commit(&self, current: &Rows) -> Option<Rows> {
-        let loses_update = self.writes.iter().any(|(key, (read, _))| current.get(key) != read.as_ref());
+    pub fn commit(&self, current: &State) -> Option<State> {
+        let loses_update = self.writes.iter().any(|(key, (read, _))| current.rows.get(key) != read.as_ref());
         let breaks_lock =
-            self.locked.iter().any(|(table, filter, rows)| filter.select(current, *table) != *rows);
+            self.locked.iter().any(|(table, filter, rows)| filter.select(&current.rows, *table) != *rows);
         let after = self.over(current);
-        (!loses_update && !breaks_lock && !has_duplicates(&after)).then_some(after)
+        (!loses_update && !breaks_lock && after.is_sound()).then_some(after)
     }
 }
 
@@ -152,7 +157,7 @@ impl Transaction {
     }
 
     /// Runs each statement on each of the states that `choices` gives for it.
-    fn run<'a>(&self, choices: impl Fn(&Executed) -> &'a [Rows]) -> BTreeSet<Execution> {
+    fn run<'a>(&self, choices: impl Fn(&Executed) -> &'a [State]) -> BTreeSet<Execution> {
         let mut executions = BTreeSet::from([Execution::default()]);
         for executed in &self.statements {
             for before in std::mem::take(&mut executions) {
@@ -166,7 +171,7 @@ impl Transaction {
     /// The executions that give the client's answers. `history` has all committed states.
     ///
     /// A snapshot may move forward if no answer changes by that. So it can be any state up to the newest.
-    pub fn executions(&self, history: &[Rows]) -> BTreeSet<Execution> {
+    pub fn executions(&self, history: &[State]) -> BTreeSet<Execution> {
         let last = history.len() - 1;
         let has_snapshot = self.statements.iter().any(|it| self.reads_snapshot(&it.statement));
         let oldest = self.oldest.filter(|_| has_snapshot).unwrap_or(last);
@@ -181,7 +186,7 @@ impl Transaction {
     }
 
     /// Like `executions`, at a COMMIT. A node may then have run a transaction again that has shown no rows.
-    pub fn final_executions(&self, history: &[Rows]) -> BTreeSet<Execution> {
+    pub fn final_executions(&self, history: &[State]) -> BTreeSet<Execution> {
         let mut replayed = self.clone();
         if self.statements.iter().all(|it| it.statement.writes()) {
             replayed.statements.iter_mut().for_each(|it| it.newest = usize::MAX);
@@ -190,7 +195,7 @@ impl Transaction {
     }
 
     /// The states that a commit on top of `current` may give, each with the answer of the last statement.
-    pub fn commits(&self, history: &[Rows], current: &Rows) -> Vec<(Rows, Option<Answer>)> {
+    pub fn commits(&self, history: &[State], current: &State) -> Vec<(State, Option<Answer>)> {
         let mut executions = self.run(|_| std::slice::from_ref(current));
         if self.mode.isolation != Isolation::Serializable {
             executions.extend(self.final_executions(history));

@@ -1,28 +1,31 @@
 //! The clients of a [`Model`]. They send any requests on one connection, and go on after errors.
 //!
-//! The invariant `cause`: a node says that it can't serve, or that an outcome is unknown, only during a fault or the
-//! recovery from one.
+//! The invariant `cause`: a node says that it can't serve, says that an outcome is unknown, or closes a connection, only
+//! with an excuse. It reports a time-out only after that time.
 
 use crate::model::{Causes, Kill, Model, RequestId};
-use crate::plan::FaultKind;
+use crate::world::World;
 use crate::world::process::brief;
 use crate::world::story::Level;
-use crate::world::{CALM_AFTER_NS, MS, World};
 use plait_base::{Index, Outcome, Room, Slot};
 use plait_replica::{Input, Reply};
 use plait_sql::Error;
 
-/// Returns the error in a reply if only a fault can justify it.
-fn outage(reply: &Reply) -> Option<Error> {
-    let error = match reply {
-        Reply::Refused(refusal) => refusal.clone().into(),
-        // The model of SQL knows more causes of a time-out.
-        Reply::Store(Err(Error::TimedOut { .. })) => return None,
-        Reply::Store(Err(error)) => error.clone(),
-        _ => return None,
+fn error_of(reply: &Reply) -> Option<Error> {
+    match reply {
+        Reply::Refused(refusal) => Some(refusal.clone().into()),
+        Reply::Store(Err(Error::After { error, .. })) => Some((**error).clone()),
+        Reply::Store(Err(error)) => Some(error.clone()),
+        _ => None,
+    }
+}
+
+/// Returns whether a node may close the connection after this reply.
+fn ends_session(reply: &Reply) -> bool {
+    let is_fatal = |error| {
+        matches!(error, Error::Unknown { .. } | Error::LockLost { .. } | Error::Sql { code: 1041, .. })
     };
-    matches!(error, Error::NotPrimary { .. } | Error::TimedOut { .. } | Error::Unknown { .. })
-        .then_some(error)
+    matches!(reply, Reply::Refused(_)) || error_of(reply).is_some_and(is_fatal)
 }
 
 impl World {
@@ -79,18 +82,47 @@ impl World {
         Some(())
     }
 
+    /// The excuses for a client's present request; `None` if it has no model.
+    fn causes_of(&mut self, c: usize) -> Option<Causes> {
+        let (model, id) = self.model_of(c)?;
+        let needs_peers = model.needs_peers(id);
+        let needs_space = model.needs_space(id);
+
+        let running = self.clients[c].running.as_ref()?;
+        let mut causes = self.causes(id.slot, running.answered_ns, running.asked_ns);
+        causes.peer_fault &= needs_peers;
+        causes.disk_error &= needs_peers;
+        causes.low_disk &= needs_space;
+        Some(causes)
+    }
+
+    pub(super) fn check_hangup(&mut self, c: usize) {
+        let has_no_excuse = self.causes_of(c).is_some_and(|causes| !causes.outage);
+        if let Some(running) =
+            self.clients[c].running.as_ref().filter(|it| has_no_excuse && !it.expects_hangup)
+        {
+            let id = running.request_id();
+            self.judge.broken("cause", format!("{id}: nothing explains that the node closes the connection"));
+        }
+    }
+
     pub(super) fn connection_replied(&mut self, c: usize, reply: &Reply) {
+        let causes = self.causes_of(c).expect("only a model's clients have connections");
+        self.counts.answers += 1;
+        self.counts.answers_excused += u64::from(causes.has_excuse());
+
         let running = self.clients[c].running.as_mut().expect("the connection is open");
         running.waiting = None;
-        let connected_ns = running.begun_ns;
-        let waited_ns = self.now_ns.saturating_sub(running.asked_ns);
-        let causes = self.causes_since(connected_ns);
+        running.answered_ns = self.now_ns;
+        running.expects_hangup = ends_session(reply);
 
         let (model, id) = self.model_of(c).expect("only a model's clients have connections");
         let found = model.answered(id, reply, causes);
         let shown = model.shown();
-        let is_elsewhere =
-            model.needs_primary() && self.look_at(id.slot).is_some_and(|it| !it.status.cache.primary);
+        let needs_primary = model.needs_primary();
+        for count in model.take_copy_counts() {
+            self.check_copy_count(id.slot, count);
+        }
         if self.tells(Level::Story) {
             self.tell(format!("client {c}"), format!("{id} gets {}", brief(&format!("{reply:?}"))), None);
         }
@@ -99,20 +131,53 @@ impl World {
         if let Err(why) = found.and_then(|()| self.check_shown(shown)) {
             return self.judge.broken("model", format!("{workload}, {id}: {why}"));
         }
-        if let Some(error) = outage(reply).filter(|_| !causes.fault && !is_elsewhere) {
-            return self
-                .judge
-                .broken("cause", format!("{workload}, {id}: no fault explains this error: {error}"));
-        }
-        if let Reply::Store(Err(error @ Error::NotPrimary { .. })) = reply
-            && waited_ns < self.limits.lease_timeout.as_nanos() as u64 / 2
-            && self.expects_lease(id.slot, waited_ns)
-        {
-            return self
-                .judge
-                .broken("cause", format!("{workload}, {id}: it has not waited for a lease: {error}"));
+        if let Err(why) = self.check_cause(id.slot, reply, causes, needs_primary) {
+            return self.judge.broken("cause", format!("{workload}, {id}: {why}"));
         }
         self.send_next(c);
+    }
+
+    fn check_cause(
+        &self,
+        slot: Slot,
+        reply: &Reply,
+        causes: Causes,
+        needs_primary: bool,
+    ) -> Result<(), String> {
+        let Some(error) = error_of(reply) else { return Ok(()) };
+        let is_of_sql = matches!(reply, Reply::Store(_));
+        let is_elsewhere = needs_primary && self.look_at(slot).is_some_and(|it| !it.status.cache.primary);
+
+        let waited_ns = self.now_ns.saturating_sub(causes.asked_ns);
+        let host = &self.hosts[slot.at()];
+        let may_give_up = needs_primary || host.is_absent() || host.cut_off_ns >= causes.asked_ns;
+        let timeout_ms = self.plan.limits.commit_timeout_ms.min(self.plan.limits.stable_timeout_ms);
+
+        let why = match error {
+            Error::TimedOut { waited_ms, .. } if !causes.has_waited(waited_ms) && !may_give_up => {
+                "this time-out comes too early"
+            }
+            // The models of SQL know more causes of a time-out.
+            Error::TimedOut { .. } if is_of_sql => return Ok(()),
+            Error::NotPrimary { .. } if is_elsewhere => return Ok(()),
+            // The cache closes a connection if it has no memory for the answers.
+            Error::Unknown { .. } if needs_primary && causes.low_memory => return Ok(()),
+            Error::NotPrimary { .. } | Error::TimedOut { .. } | Error::Unknown { .. } if !causes.outage => {
+                "no fault explains this error"
+            }
+            Error::Unknown { .. } if !causes.has_waited(timeout_ms) && !may_give_up => {
+                "it has not waited for the outcome"
+            }
+            Error::NotPrimary { .. }
+                if is_of_sql
+                    && waited_ns < self.limits.lease_timeout.as_nanos() as u64 / 2
+                    && self.expects_lease(slot, waited_ns) =>
+            {
+                "it has not waited for a lease"
+            }
+            _ => return Ok(()),
+        };
+        Err(format!("{why}: {error}"))
     }
 
     /// Checks that no node could now answer a read with an older state than a client has seen.
@@ -141,37 +206,5 @@ impl World {
             && !host.destroyed
             && host.bad_entry.is_none()
             && !self.plan.index_reads.contains(&slot.get())
-    }
-
-    /// A node that is paused as a disk gets space again still has the old report when it resumes.
-    fn is_paused_since(&self, until_ms: u64, since_ns: u64) -> bool {
-        let mut pauses = self.plan.faults.iter().filter(|it| matches!(it.kind, FaultKind::Pause { .. }));
-        pauses.any(|pause| {
-            pause.at_ms * MS <= until_ms * MS + CALM_AFTER_NS
-                && since_ns <= pause.until_ms * MS + CALM_AFTER_NS
-        })
-    }
-
-    fn causes_since(&self, since_ns: u64) -> Causes {
-        let mut causes = Causes { fault: self.recovered_ns + CALM_AFTER_NS > since_ns, ..Causes::default() };
-        for fault in &self.plan.faults {
-            let is_remembered = matches!(fault.kind, FaultKind::SmallDisk { .. })
-                && self.is_paused_since(fault.until_ms, since_ns);
-            let is_over = fault.until_ms * MS + CALM_AFTER_NS < since_ns && !is_remembered;
-            if fault.at_ms * MS > self.now_ns || is_over {
-                continue;
-            }
-
-            causes.fault = true;
-            causes.low_memory |= matches!(fault.kind, FaultKind::LowMemory { .. });
-            causes.low_disk |= matches!(
-                fault.kind,
-                FaultKind::SmallDisk { .. }
-                    | FaultKind::Full { .. }
-                    | FaultKind::KvError { .. }
-                    | FaultKind::PackSyncError { .. }
-            );
-        }
-        causes
     }
 }

@@ -154,3 +154,35 @@ fn a_variable_can_follow_each_operator_without_a_space() {
         ));
     }
 }
+
+#[test]
+fn two_sessions_can_make_one_definition_at_once_if_it_may_exist() {
+    for (kind, rest) in [("TABLE", "(id INT)"), ("VIEW", "AS SELECT 1"), ("PROCEDURE", "() DO 1")] {
+        for sql in
+            [format!("CREATE OR REPLACE {kind} t {rest}"), format!("CREATE {kind} IF NOT EXISTS t {rest}")]
+        {
+            let text = format!("ada@n2> {sql}\n& ben@n3> {sql}\n");
+            assert_eq!(run(&text, OnMismatch::Stop).unwrap().mismatch, None, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_handler_inside_a_statement_does_not_hide_a_conflict() {
+    let body = "DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; UPDATE t SET v = v + 1 WHERE id = 1";
+    for statement in ["DO f()", "INSERT INTO u VALUES (1)"] {
+        let text = format!(
+            "\
+setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0); CREATE TABLE u (id INT)
+setup> CREATE FUNCTION f() RETURNS INT BEGIN {body}; RETURN 1; END
+setup> CREATE TRIGGER g AFTER INSERT ON u FOR EACH ROW BEGIN {body}; END
+ada> BEGIN; SELECT * FROM u
+ben> UPDATE t SET v = 10
+ada> {statement}; COMMIT
+check> SELECT v FROM t
+(11)
+"
+        );
+        assert_eq!(run(&text, OnMismatch::Stop).unwrap().mismatch, None, "{text}");
+    }
+}

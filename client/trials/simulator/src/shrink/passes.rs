@@ -208,6 +208,11 @@ impl Shrinker {
         if self.with(|plan| plan.limits = plain.clone())? {
             return Ok(());
         }
+        self.with(|plan| plan.limits.settings = None)?;
+        self.with(|plan| plan.limits.forced.clear())?;
+        for name in self.plan.limits.forced.clone().keys() {
+            self.with(|plan| _ = plan.limits.forced.remove(name))?;
+        }
         self.with(|plan| plan.limits.lease_ms = plain.lease_ms)?;
         self.with(|plan| plan.limits.lease_lag_max = plain.lease_lag_max)?;
         self.with(|plan| plan.limits.commit_timeout_ms = plain.commit_timeout_ms)?;

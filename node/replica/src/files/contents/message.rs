@@ -55,6 +55,11 @@ impl Message {
         if let Message::Piece { piece, .. } = self { Some((piece.name, piece.at)) } else { None }
     }
 
+    /// The chunk that this message reports as stored, if any.
+    pub fn stored(&self) -> Option<Digest> {
+        if let Message::Stored { name } = self { Some(*name) } else { None }
+    }
+
     pub fn is_acknowledgement(&self) -> bool {
         matches!(self, Message::Got { .. })
     }

@@ -110,7 +110,8 @@ impl Replica {
     }
 
     pub(super) fn peer_has_refused(&mut self, peer: Slot, name: Digest, full: bool) {
-        self.storing_of(name).for_each(|storing| storing.peers[peer.at()] = Remote::Refused { full });
+        let copy = if zoo::on(Bug::RefusalCountsAsCopy) { Remote::Stored } else { Remote::Refused { full } };
+        self.storing_of(name).for_each(|storing| storing.peers[peer.at()] = copy);
         let refusals = |storing: &Storing| {
             storing.peers.iter().filter(|peer| matches!(peer, Remote::Refused { .. })).count()
         };

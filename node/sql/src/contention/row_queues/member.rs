@@ -2,6 +2,7 @@
 
 use super::{Answer, Letter, Standing};
 use crate::contention::row_locks::RowLock;
+use plait_base::rare::{self, Site};
 use plait_base::{Mono, Seqno};
 use plait_store::TableId;
 use plait_store::zoo::{self, Bug};
@@ -94,7 +95,11 @@ impl Member {
             }
         });
         let missing: BTreeSet<&Row> = rows.iter().filter(|row| !claim.held.contains(*row)).collect();
-        if missing.is_empty() || claim.asks >= ASKS_MAX || claim.held.len() >= HELD_MAX {
+        if missing.is_empty()
+            || claim.asks >= ASKS_MAX
+            || claim.held.len() >= HELD_MAX
+            || rare::forced(Site::RowQueueSkipped)
+        {
             claim.asks = 0;
             return RowLock::Held;
         }
