@@ -114,6 +114,7 @@ impl Bug {
                 | O::GrantsTooSoon
                 | O::FloorIsApplied
                 | O::FloorIsStable => &["lease"],
+                O::ForeignCursorServed => &["state", "panic"],
                 O::GrantsToLaggards => &["stall"],
                 O::LeaseByCommit | O::UnfinishedEntryExpires => &["busy"],
                 O::OnlyNewestRequest => &["busy", "renewal"],

@@ -126,4 +126,6 @@ plait_base::planted_bugs! {
     CommittedCountsAsStored,
     /// Applying an operation of more than 6,000 bytes crashes the process.
     LargeOperationPanics,
+    /// A donor continues a transfer that its earlier process has begun, so the receiver misses keys of the cache.
+    ForeignCursorServed,
 }

@@ -207,7 +207,11 @@ impl Table {
     }
 
     fn start(&mut self, slot: Slot) {
-        let limits = Limits { segment_bytes: 1 << 16, chunk_bytes: 400, ..Limits::default() };
+        self.start_with(slot, Limits::default());
+    }
+
+    fn start_with(&mut self, slot: Slot, limits: Limits) {
+        let limits = Limits { segment_bytes: 1 << 16, chunk_bytes: 400, ..limits };
         let (bootstrap, avoid, reads) = (self.bootstrap, self.avoid, self.reads);
         let config = Config {
             slot,

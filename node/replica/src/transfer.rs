@@ -16,6 +16,7 @@ use crate::rooms::{Importer, Mark, Position, Rooms};
 use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Index, Lane, Mono, Now, Reader, Seqno, Slot, Term, Writer, codec, kv};
 use plait_consensus::zoo::{self, Bug};
+use std::collections::BTreeSet;
 
 /// A message between the donor and the receiver of a snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,6 +73,8 @@ pub(crate) struct Prepared {
     last_used: Mono,
     /// The node that was sent the last chunk, unless an earlier chunk was asked for since.
     pub sent_to: Option<Slot>,
+    /// The cursors that its chunks have named. The cache's keys have another order in each pin, also at the same index.
+    cursors: BTreeSet<Vec<u8>>,
 }
 
 /// A snapshot that is being received.
@@ -188,8 +191,11 @@ impl Replica {
             }
             let Some(members) = self.consensus.members() else { return };
             let mark = self.rooms.pin(members);
+            // A position that is still pinned keeps its pin.
+            let cursors =
+                self.prepared.take_if(|old| old.at == mark.at).map(|old| old.cursors).unwrap_or_default();
             self.prepared =
-                Some(Prepared { at: mark.at, mark, head: None, last_used: now.mono, sent_to: None });
+                Some(Prepared { at: mark.at, mark, head: None, last_used: now.mono, sent_to: None, cursors });
         }
         let prepared = self.prepared.as_mut().expect("it was made above");
         let Some(pinned) = self.rooms.pinned(&prepared.mark) else { return };
@@ -205,8 +211,13 @@ impl Replica {
         if rare::forced(Site::SnapshotReleased) {
             self.release_prepared();
         }
-        // No transfer begins if the log no longer joins on to the snapshot.
-        let is_useful = !cursor.is_empty() || index.next() >= self.consensus.first_index();
+        let is_useful = if cursor.is_empty() {
+            // No transfer begins if the log no longer joins on to the snapshot.
+            index.next() >= self.consensus.first_index()
+        } else {
+            self.prepared.as_ref().is_some_and(|it| it.cursors.contains(&cursor[..]))
+                || zoo::on(Bug::ForeignCursorServed)
+        };
         let Some(prepared) =
             self.prepared.as_mut().filter(|p| p.at.index == index && p.head.is_some() && is_useful)
         else {
@@ -224,6 +235,7 @@ impl Replica {
         let bytes =
             encode_chunk(&chunk.rows, chunk.next.as_deref(), prepared.head.as_ref().expect("it is ready"));
         prepared.sent_to = chunk.next.is_none().then_some(from);
+        prepared.cursors.extend(chunk.next.clone());
         if chunk.next.is_none() {
             self.counters.snapshots_sent += 1;
         }

@@ -114,3 +114,31 @@ fn a_write_is_confirmed_when_other_kernels_know_of_it_or_had_time_for_it() {
         assert_eq!(table.files_answer(ticket), Some(Ok(Answer::Offset(size))));
     }
 }
+
+#[test]
+fn a_waiter_gets_a_lock_whose_release_came_within_a_snapshot() {
+    let mut table = Table::laid();
+    for slot in Slot::ALL {
+        table.start_with(slot, Limits { log_bytes_max: 0, ..Limits::default() });
+    }
+    table.pass(Duration::from_secs(2));
+    table.create();
+    table.ask_files(1, Ask::Lock { ino: FILE, lock: byte(1, 0), ticket: None });
+    let ticket = table.wait_for(3, byte(2, 0));
+    table.pass(Duration::from_millis(100));
+
+    table.cut = Some(slot(3));
+    table.pass(Duration::from_millis(400));
+    table.ask_files(1, Ask::Unlock { ino: FILE, lock: byte(1, 0) });
+    for id in 0..4 {
+        table.script(1, vec![put(id, id)]).expect("two nodes are a majority");
+        table.request(table.leader().get(), 0, Request::Checkpoint);
+        table.pass(Duration::from_millis(100));
+    }
+    assert_eq!(table.files_answer(ticket), None);
+
+    table.cut = None;
+    table.pass(Duration::from_secs(2));
+    assert_eq!(table.nodes[&slot(3)].status(table.now).counters.snapshots_received, 1);
+    assert!(matches!(table.files_answer(ticket), Some(Ok(Answer::Life(_)))));
+}
