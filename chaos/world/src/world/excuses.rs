@@ -11,8 +11,8 @@ use crate::invariant::stall::SETTLED_NS;
 use crate::model::{Causes, Model};
 use plait_base::{Room, Slot};
 
-/// A node measures its disk every 100 ms, and the others keep its last report for 40 ticks.
-const DISK_REPORT_NS: u64 = 1150 * MS;
+/// A node measures its disk every 100 ms, and reports ample space to the others once in 16 ticks.
+const DISK_REPORT_NS: u64 = 650 * MS;
 /// A node acts on its memory at each tick.
 const MEMORY_TICKS_NS: u64 = 60 * MS;
 /// The time for frames that a fault has delayed, and for those that are sent again.
@@ -88,6 +88,13 @@ impl Excuses {
         self.any_fault.pass(now_ns, unless(is_any_paused));
         self.disk_error.pass(now_ns, unless(is_any_paused));
         self.low_disk.pass(now_ns, unless(self.are_reports_held));
+    }
+
+    /// A new process needs the whole allowance to replace the report that its predecessor has made of a small disk.
+    pub(super) fn process_started(&mut self) {
+        if self.low_disk.left_ns > 0 {
+            self.low_disk.left_ns = DISK_REPORT_NS;
+        }
     }
 
     fn has_outage(&self, slot: Slot, since_ns: u64) -> bool {

@@ -102,6 +102,7 @@ impl World {
                 host.machine = Some(Box::new(machine));
                 self.observe(slot);
                 self.compare_soon(slot);
+                self.excuses.process_started();
                 self.ordered[slot.at()] = status.seqno.0;
                 if self.tells(Level::Story) {
                     self.tell(
