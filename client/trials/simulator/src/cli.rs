@@ -519,7 +519,7 @@ fn shrink_verb(args: Shrink, json: bool) -> Answer {
         let mut bugs = the_zoo(what.bug.as_deref(), &what.profile)?;
         for bug in bugs.extract_if(.., |bug| bug.needs_scenarios()) {
             eprintln!(
-                "no plan shows {0}; for that: plait chaos scenarios --seeds 1..501 --bug {0}",
+                "no plan shows {0}; for that: plait chaos scenarios --seeds 1..1501 --bug {0}",
                 bug.name()
             );
         }

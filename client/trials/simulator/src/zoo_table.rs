@@ -14,6 +14,8 @@ use std::time::Instant;
 
 /// Distance between the first seeds of two ranges.
 const RANGE: u64 = 100_000;
+/// This number of generated scenarios takes about as long as one plan.
+const SCENARIOS_PER_SEED: u64 = 3;
 
 struct Row {
     bug: Bug,
@@ -216,6 +218,7 @@ fn search(
     others: &mut BTreeMap<String, u64>,
     progress: &Progress,
 ) -> Result<Option<(u64, String)>, OurBug> {
+    let seeds = if bug.needs_scenarios() { seeds.saturating_mul(SCENARIOS_PER_SEED) } else { seeds };
     let rest = (1..=seeds).filter(|n| Some(*n) != first);
     for n in first.into_iter().chain(rest) {
         progress.now(format_args!("{}: seed {n} of at most {seeds} in range {}", bug.name(), range + 1));

@@ -242,3 +242,21 @@ fn each_run_can_be_saved_and_repeats_to_the_microsecond() {
         assert!(matches!(exploration.verdict, SearchVerdict::Valid) && exploration.runs_with_fault > 500);
     }
 }
+
+#[test]
+fn a_waiter_notices_a_release_whose_apply_pauses() {
+    for seed in [3, 4] {
+        let text = format!(
+            "\
+$ up --set simulator.rare_paths={seed}
+setup> CREATE TABLE t (id INT)
+ada> LOCK TABLES t WRITE
+ada> UNLOCK TABLES
+ben> LOCK TABLES t WRITE
+ben> UNLOCK TABLES
+"
+        );
+        let exploration = search(&text, &bounds(&text, "none"), NO_LIMITS, &Unobserved).unwrap();
+        assert!(matches!(exploration.verdict, SearchVerdict::Valid), "{exploration:?}");
+    }
+}
