@@ -403,9 +403,14 @@ impl Replica {
             Ok(Progress::Yield) => self.sessions.run.push_back(id),
             Ok(Progress::Wait(until)) => drop(self.sessions.waiting.insert((until, id))),
             Ok(Progress::Order(op)) => self.order(now, id, op),
-            Ok(Progress::Reply { reply, depends_on, hangup }) => {
+            Ok(Progress::Reply { reply, mut depends_on, hangup }) => {
                 if let Err(Error::Internal { why }) = &reply {
                     self.event(Event::StatementPanicked { why: why.clone() });
+                }
+                // The error of a statement on a table may show a constraint that an ALTER has just added.
+                if depends_on > Seqno::ZERO && reply.as_ref().is_err_and(|error| !error.retry()) {
+                    let store = &self.rooms.store.state;
+                    depends_on = depends_on.max(store.catalogue_changed().min(store.applied()));
                 }
                 self.answered(now, id, reply, depends_on, hangup);
             }

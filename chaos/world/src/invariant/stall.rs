@@ -58,6 +58,8 @@ pub struct Stalls {
     pub longest_ns: u64,
     /// For each node, the last time at which one of its transactions had waited for [`ROW_WAIT`] for a row.
     pub row_awaited_ns: [u64; 3],
+    /// The last time at which a node has started with so long a log that the writers must wait for its checkpoint.
+    pub long_log_ns: u64,
     /// True if the cluster has one node. That one must answer whenever it is sound.
     pub is_single: bool,
 }

@@ -249,6 +249,9 @@ impl World {
                 self.host(slot).writes_checkpoint = false;
                 self.host(slot).one_generation = false;
             }
+            Event::CheckpointLags { .. } if !self.hosts[slot.at()].caught_up => {
+                self.judge.stalls.long_log_ns = self.now_ns
+            }
             Event::CheckpointFailed { .. } => self.host(slot).writes_checkpoint = false,
             Event::Consensus(Consensus::SnapshotInstalled { index }) => {
                 self.check_log_start(slot, index.next());

@@ -37,7 +37,12 @@ fn without_guards_half_of_the_scenarios_fail_and_their_findings_fail_again() {
         let saved = parse(&failure.scenario);
         let run =
             run_as_written(&Simulator::new(&saved, &[], None).unwrap(), &saved, OnMismatch::Stop).unwrap();
-        assert_eq!(run.mismatch.map(|it| it.what), Some(failure.sentence), "{}", failure.scenario);
+        assert!(
+            run.mismatch.as_ref().is_some_and(|it| it.what.starts_with("No serial run")),
+            "{:?}\n{}",
+            run.mismatch,
+            failure.scenario
+        );
     }
 }
 

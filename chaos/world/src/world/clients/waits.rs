@@ -36,6 +36,9 @@ impl World {
         if !self.plan.faults.is_empty() && (awaits_row || self.runs(c, "table-locks")) {
             return;
         }
+        let may_be_held = self.runs(c, "files-model") || self.runs(c, "cache-model");
+        let asked_ns = if may_be_held { asked_ns.max(self.judge.stalls.long_log_ns) } else { asked_ns };
+
         let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
         let longest_ns = self.judge.stalls.longest_ns;
         let found = self.judge.stalls.waited(slot, asked_ns, now_ns, whole, &what);
