@@ -219,6 +219,16 @@ impl Sessions {
     }
 }
 
+/// Returns whether an answer without a commit can show a constraint that an ALTER has just added or dropped.
+fn may_show_constraint(reply: &Result<plait_sql::Reply, Error>) -> bool {
+    match reply {
+        Ok(reply) => {
+            reply.seqno.is_none() && matches!(reply.results[..], [.., plait_sql::StepResult::Done(_)])
+        }
+        Err(error) => !error.retry(),
+    }
+}
+
 impl Replica {
     /// The risks that this node has noted, and the store to which they refer. They have no effect on the machine.
     pub fn risks(&mut self) -> (&mut plait_sql::Risks, &plait_store::Store) {
@@ -407,8 +417,7 @@ impl Replica {
                 if let Err(Error::Internal { why }) = &reply {
                     self.event(Event::StatementPanicked { why: why.clone() });
                 }
-                // The error of a statement on a table may show a constraint that an ALTER has just added.
-                if depends_on > Seqno::ZERO && reply.as_ref().is_err_and(|error| !error.retry()) {
+                if depends_on > Seqno::ZERO && may_show_constraint(&reply) {
                     let store = &self.rooms.store.state;
                     depends_on = depends_on.max(store.catalogue_changed().min(store.applied()));
                 }

@@ -79,6 +79,7 @@ impl World {
                 {
                     self.compare_soon(slot);
                 }
+                self.follow_checkpoint(slot, &event);
                 self.event(slot, event);
             }
             Output::Stop(stop) => self.stopped(slot, stop),
@@ -244,15 +245,6 @@ impl World {
                 self.host(slot).receives_from = None;
                 self.counts.snapshots += 1;
             }
-            Event::CheckpointBegun { .. } => self.host(slot).writes_checkpoint = true,
-            Event::CheckpointDone { .. } => {
-                self.host(slot).writes_checkpoint = false;
-                self.host(slot).one_generation = false;
-            }
-            Event::CheckpointLags { .. } if !self.hosts[slot.at()].caught_up => {
-                self.judge.stalls.long_log_ns = self.now_ns
-            }
-            Event::CheckpointFailed { .. } => self.host(slot).writes_checkpoint = false,
             Event::Consensus(Consensus::SnapshotInstalled { index }) => {
                 self.check_log_start(slot, index.next());
                 self.host(slot).one_generation = true;
@@ -295,6 +287,21 @@ impl World {
             Event::StatementPanicked { why } => {
                 self.judge.broken("panic", format!("a statement on {slot} panics: {why}"));
             }
+            _ => {}
+        }
+    }
+
+    fn follow_checkpoint(&mut self, slot: Slot, event: &Event) {
+        match event {
+            Event::CheckpointBegun { .. } => self.host(slot).writes_checkpoint = true,
+            Event::CheckpointDone { .. } => {
+                self.host(slot).writes_checkpoint = false;
+                self.host(slot).one_generation = false;
+            }
+            Event::CheckpointLags { .. } if !self.hosts[slot.at()].caught_up => {
+                self.judge.stalls.long_log_ns = self.now_ns;
+            }
+            Event::CheckpointFailed { .. } => self.host(slot).writes_checkpoint = false,
             _ => {}
         }
     }

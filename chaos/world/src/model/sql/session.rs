@@ -43,6 +43,7 @@ impl Default for SessionState {
             mode: Mode {
                 isolation: Isolation::RepeatableRead,
                 is_snapshot_isolated: true,
+                uses_keys: true,
                 is_read_only: false,
             },
             next_isolation: None,
@@ -176,6 +177,12 @@ impl SessionState {
             Command::Autocommit(is_on) => self.autocommit = is_on,
             Command::SessionIsolation(isolation) => self.mode.isolation = isolation,
             Command::NextIsolation(isolation) => self.next_isolation = Some(isolation),
+            Command::Neutral(text) if text.contains("optimizer_switch") => {
+                self.mode.uses_keys = !text.contains("planner=off");
+                if let Some(open) = &mut self.open {
+                    open.mode.uses_keys &= self.mode.uses_keys;
+                }
+            }
             Command::SnapshotIsolation(is_on) => self.mode.is_snapshot_isolated = is_on,
             Command::SessionReadOnly(is_on) => self.mode.is_read_only = is_on,
             Command::Assign(value) => self.variable = Some(value),

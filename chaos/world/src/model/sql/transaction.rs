@@ -14,6 +14,8 @@ pub struct Mode {
     pub isolation: Isolation,
     /// The value of `innodb_snapshot_isolation`.
     pub is_snapshot_isolated: bool,
+    /// False without the planner. A write then scans its table, and a key that it does not find is locked on one node only.
+    pub uses_keys: bool,
     pub is_read_only: bool,
 }
 
@@ -72,7 +74,7 @@ impl Execution {
     }
 
     /// Runs one more statement. `None` if its answer is not the client's.
-    fn then(&self, executed: &Executed, committed: &State, isolation: Isolation) -> Option<Execution> {
+    fn then(&self, executed: &Executed, committed: &State, mode: Mode) -> Option<Execution> {
         let statement = &executed.statement;
         let seen = self.over(committed);
         let constraint = seen.constraints[statement.table];
@@ -91,7 +93,7 @@ impl Execution {
         for (key, now) in written {
             next.writes.entry(key).or_insert((committed.rows.get(&key).copied(), None)).1 = now;
         }
-        if let Some(filter) = certified(statement, &answer, isolation) {
+        if let Some(filter) = certified(statement, &answer, mode) {
             let rows = filter.select(&committed.rows, statement.table);
             next.locked.push((statement.table, filter, rows));
         }
@@ -114,7 +116,8 @@ impl Execution {
 }
 
 /// The rows beside its writes that nobody else may change between a statement and its commit.
-fn certified(statement: &Statement, answer: &Answer, isolation: Isolation) -> Option<Filter> {
+fn certified(statement: &Statement, answer: &Answer, mode: Mode) -> Option<Filter> {
+    let isolation = mode.isolation;
     match (&statement.verb, answer, &statement.filter) {
         (Verb::Select(_, order), Answer::Rows(rows), filter) if statement.is_locking_read() => {
             if isolation == Isolation::ReadCommitted || order.limit.is_some() {
@@ -124,7 +127,8 @@ fn certified(statement: &Statement, answer: &Answer, isolation: Isolation) -> Op
         }
         // At READ COMMITTED, a session of the same node may insert the key that was not found.
         (Verb::Set(..) | Verb::Add(..) | Verb::Delete, _, filter @ Filter::Equal(ID, _))
-            if isolation != Isolation::ReadCommitted =>
+            if isolation == Isolation::Serializable
+                || isolation == Isolation::RepeatableRead && mode.uses_keys =>
         {
             Some(filter.clone())
         }
@@ -162,7 +166,7 @@ impl Transaction {
         for executed in &self.statements {
             for before in std::mem::take(&mut executions) {
                 let states = choices(executed).iter();
-                executions.extend(states.filter_map(|rows| before.then(executed, rows, self.mode.isolation)));
+                executions.extend(states.filter_map(|rows| before.then(executed, rows, self.mode)));
             }
         }
         executions
