@@ -291,6 +291,7 @@ impl Bug {
                 | store::Bug::PeerDownEndsSessions
                 | store::Bug::ImplicitCommitDenied
                 | store::Bug::PreparationTakenForCommit
+                | store::Bug::DefinitionNotAwaited
                 | store::Bug::ExpiredStatementStays,
             ) => "sql-model",
             _ => asked,
@@ -327,6 +328,7 @@ fn needs_cache_model(bug: cache::Bug) -> bool {
             | C::ExpiredKeyStays
             | C::WatchMissesExpiry
             | C::WatchStaysDirty
+            | C::ExecDropsWakeUps
             | C::WaitCountsTwo
             | C::FullCacheRefusesAll
     )
@@ -382,13 +384,16 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         | S::SmallDiskRemembered
         | S::ImplicitCommitDenied
         | S::PreparationTakenForCommit
+        | S::DefinitionNotAwaited
         | S::ExpiredStatementStays => &["model"],
         S::AlterForgetsValues => &["model", "chain"],
         S::IntoLocksOneNode
         | S::SnapshotStuckBeforeLock
         | S::ViewNotLocked
         | S::CallUsesUpLevel
+        | S::HandlerTakesConflict
         | S::AttemptKeepsRowCount => &[SERIAL, "error 1213"],
+        S::HandledStatementStays => &[SERIAL, "error 9999"],
         S::UnpublishedReleaseMissed => &[SERIAL, "invariant"],
         S::PeerDownEndsSessions => &["cause"],
         S::ReplayBlind => &["total"],

@@ -34,8 +34,8 @@ struct SiteState {
 pub struct Forcing {
     seed: u64,
     sites: Vec<SiteState>,
-    /// While this is false, no site with [`Impact::Refusal`] fires.
-    pub may_refuse: bool,
+    /// No site with a greater impact fires. [`Impact::Unforced`] ends the forcing.
+    pub impact_max: Impact,
 }
 
 /// Returns the state to its owner, also after a panic.
@@ -51,7 +51,7 @@ impl Forcing {
     /// `per_mille` gives the probability with which each site fires.
     pub fn new(seed: u64, per_mille: impl Fn(Site) -> u64) -> Forcing {
         let state = |site: &Site| SiteState { per_mille: per_mille(*site), ..SiteState::default() };
-        Forcing { seed, sites: Site::ALL.iter().map(state).collect(), may_refuse: true }
+        Forcing { seed, sites: Site::ALL.iter().map(state).collect(), impact_max: Impact::Refusal }
     }
 
     /// Lets the sites fire while `work` runs on this thread.
@@ -69,7 +69,7 @@ impl Forcing {
     /// Returns a random number if the site fires at this pass.
     fn pass(&mut self, site: Site) -> Option<u64> {
         let state = &mut self.sites[site as usize];
-        if state.per_mille == 0 || site.impact() == Impact::Refusal && !self.may_refuse {
+        if state.per_mille == 0 || site.impact() > self.impact_max {
             return None;
         }
 

@@ -340,8 +340,8 @@ impl Server {
             self.expire_keys(cache, time, budget);
             self.make_room(cache, time, self.config.maxmemory);
         }
-        if role == Role::Replica {
-            // The log has changed keys, so blocked commands may continue.
+        if role == Role::Replica || !self.is_paused() {
+            // The log or an eviction has changed keys, so blocked commands may continue.
             self.wake(cache, None, time);
         }
         while *budget > 0

@@ -106,6 +106,14 @@ impl Consensus {
         }
     }
 
+    /// Number of all proposals that this process has made.
+    pub fn proposed(&self) -> u64 {
+        match &self.0 {
+            Node::Joining(_) => 0,
+            Node::Member(member) => member.proposed(),
+        }
+    }
+
     /// Checks that this node may serve a read now; the error gives the reason if it may not. The caller must read
     /// the clock (`now`) after receiving the request, and take the snapshot after this call.
     pub fn may_read(&self, now: Now, room: Room) -> Result<(), &'static str> {

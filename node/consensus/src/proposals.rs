@@ -184,6 +184,11 @@ impl Origin {
         Ok(id)
     }
 
+    /// Number of all proposals that this process has made.
+    pub fn proposed(&self) -> u64 {
+        self.counters.iter().sum()
+    }
+
     /// Removes a proposal whose verdict is known. Returns whether this node still waited for it.
     pub fn settle(&mut self, id: ProposalId) -> bool {
         id.slot == self.slot && id.epoch == self.epoch && self.take((id.room, id.counter)).is_some()

@@ -5,6 +5,7 @@ use crate::apply_queue::{Chains, Done, Outcome};
 use crate::event::Event;
 use crate::node::Replica;
 use crate::sessions::Sessions;
+use plait_base::rare::{self, Site};
 use plait_base::{Index, Now, Room, Seqno, Slot};
 use plait_store::{Store, Verdict};
 use std::borrow::Cow;
@@ -16,6 +17,10 @@ impl Replica {
         let me = self.config.slot;
         let mut budget = self.config.limits.step_work_max;
         while budget > 0 && !self.comes_to_refused_entry() && !self.awaits_memory() {
+            if rare::forced(Site::ApplyAwaitsMemory) {
+                break;
+            }
+
             let (out, sessions, counters) = (&mut self.out, &self.sessions, &mut self.counters);
             let each = |store: &Store, outcome: Outcome<'_, Verdict>| {
                 note(me, store, &outcome, sessions, counters, out);

@@ -167,8 +167,8 @@ impl Replica {
     /// True if this follower drops further entries, as if they were lost. The leader sends them again.
     pub(crate) fn has_backlog(&self) -> bool {
         let applied = self.consensus.applied_in(Room::Store);
-        !self.consensus.leads()
-            && self.committed_bytes_after(applied) > self.config.limits.budget.part(BACKLOG_PARTS)
+        let is_too_long = self.committed_bytes_after(applied) > self.config.limits.budget.part(BACKLOG_PARTS);
+        !self.consensus.leads() && (is_too_long || rare::forced(Site::BacklogDropped))
     }
 
     /// The parts of this node's memory; `None` if it has no budget.

@@ -137,6 +137,16 @@ impl Replica {
         self.consensus.limit_proposals(if refuses { 0 } else { self.config.limits.proposals_max });
     }
 
+    /// Number of all proposals that this process has made, with those that no client has asked for.
+    pub fn proposed(&self) -> u64 {
+        self.consensus.proposed()
+    }
+
+    /// The last entry that a room has applied.
+    pub fn applied_in(&self, room: Room) -> Index {
+        self.consensus.applied_in(room)
+    }
+
     /// The last entry that the files have applied, and the last one whose contents they no longer need from the log.
     pub fn contents_positions(&self) -> (Index, Index) {
         let applied = self.consensus.applied_in(Room::Files);

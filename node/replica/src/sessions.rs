@@ -219,16 +219,6 @@ impl Sessions {
     }
 }
 
-/// Returns whether an answer without a commit can show a constraint that an ALTER has just added or dropped.
-fn may_show_constraint(reply: &Result<plait_sql::Reply, Error>) -> bool {
-    match reply {
-        Ok(reply) => {
-            reply.seqno.is_none() && matches!(reply.results[..], [.., plait_sql::StepResult::Done(_)])
-        }
-        Err(error) => !error.retry(),
-    }
-}
-
 impl Replica {
     /// The risks that this node has noted, and the store to which they refer. They have no effect on the machine.
     pub fn risks(&mut self) -> (&mut plait_sql::Risks, &plait_store::Store) {
@@ -413,13 +403,9 @@ impl Replica {
             Ok(Progress::Yield) => self.sessions.run.push_back(id),
             Ok(Progress::Wait(until)) => drop(self.sessions.waiting.insert((until, id))),
             Ok(Progress::Order(op)) => self.order(now, id, op),
-            Ok(Progress::Reply { reply, mut depends_on, hangup }) => {
+            Ok(Progress::Reply { reply, depends_on, hangup }) => {
                 if let Err(Error::Internal { why }) = &reply {
                     self.event(Event::StatementPanicked { why: why.clone() });
-                }
-                if depends_on > Seqno::ZERO && may_show_constraint(&reply) {
-                    let store = &self.rooms.store.state;
-                    depends_on = depends_on.max(store.catalogue_changed().min(store.applied()));
                 }
                 self.answered(now, id, reply, depends_on, hangup);
             }

@@ -327,6 +327,9 @@ impl Session {
     pub fn run(&mut self, store: &Store, local: &mut Local, ctx: &Context<'_>, budget: &mut u32) -> Progress {
         self.vars.held.join(&local.held);
         self.vars.access.refresh(store);
+        if let Some(job) = self.job.as_mut().filter(|_| self.vars.access.is_limited()) {
+            job.rest_on_objects(store, ctx);
+        }
         self.vars.global_slow_us = local.slow_us;
         if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
         {
@@ -600,6 +603,7 @@ impl Session {
                     self.txn = None;
                 }
                 self.vars = self.vars.blank();
+                job.rest_on_objects(store, ctx);
                 match self.vars.attach((*client).clone(), store, ctx) {
                     Ok(()) => Flow::Continue,
                     Err(error) => job.fail_or_await_lease(error, Action::Attach(client), ctx),
@@ -607,10 +611,13 @@ impl Session {
             }
             Action::Script(_) => unreachable!("a script keeps these for itself"),
             Action::AfterCommit(then) => self.commit(job, store, ctx, Some(*then)),
-            Action::Use(name) => match self.vars.use_database(&name, store, ctx) {
-                Ok(()) => self.act(job, crate::script::done(), store, ctx),
-                Err(error) => job.fail_or_await_lease(error, Action::Use(name), ctx),
-            },
+            Action::Use(name) => {
+                job.rest_on_objects(store, ctx);
+                match self.vars.use_database(&name, store, ctx) {
+                    Ok(()) => self.act(job, crate::script::done(), store, ctx),
+                    Err(error) => job.fail_or_await_lease(error, Action::Use(name), ctx),
+                }
+            }
             Action::Set { state, global_slow_us } => {
                 self.vars.state = state;
                 self.vars.global_slow_us = global_slow_us.unwrap_or(self.vars.global_slow_us);

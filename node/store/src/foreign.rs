@@ -288,7 +288,11 @@ impl Store {
                 }
             }
         }
-        self.referrers = referrers;
+
+        if referrers != self.referrers {
+            self.referrers = referrers;
+            self.referrers_changed = self.catalogue_changed;
+        }
     }
 
     /// Returns the definitions of all tables with a foreign key to the given table. Skips the table `besides`.

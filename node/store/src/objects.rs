@@ -143,6 +143,12 @@ impl Store {
         read(name.kind, row).map(|(_, value)| value)
     }
 
+    /// Seqno of the last published change of any object, or a later one.
+    pub fn objects_changed(&self) -> Seqno {
+        let table = self.table(TABLE, self.applied()).map(|info| &self.tables[&info.id]);
+        table.map_or(Seqno::ZERO, |table| table.changed.min(self.applied()))
+    }
+
     /// All objects of one kind as of seqno `at`, sorted by database and name.
     pub fn objects(&self, kind: Kind, at: Seqno) -> Vec<(Name, Vec<u8>)> {
         self.each_object(kind, at).collect()

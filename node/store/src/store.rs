@@ -63,6 +63,8 @@ pub struct Store {
     pub(crate) referrers: BTreeMap<String, Vec<TableId>>,
     /// Seqno of the last change of the catalogue. A read that finds no table depends on this seqno.
     pub(crate) catalogue_changed: Seqno,
+    /// Seqno of the last change of `referrers`, or a later one. It is not replicated.
+    pub(crate) referrers_changed: Seqno,
     /// Newest seqno that is published (visible to readers).
     pub(crate) applied: Seqno,
     /// Newest applied seqno, including unpublished operations. It is ahead of the field `applied` while a log
@@ -119,6 +121,7 @@ impl Store {
             next_table: 1,
             referrers: BTreeMap::new(),
             catalogue_changed: Seqno::ZERO,
+            referrers_changed: Seqno::ZERO,
             applied: Seqno::ZERO,
             newest: Seqno::ZERO,
             state: SetHash::default(),

@@ -287,6 +287,12 @@ impl Table {
         self.heads.iter().rev().find(|head| head.seqno <= at)
     }
 
+    /// The seqno from which a version of the definition is valid. It may be a later one, once older heads are gone.
+    pub fn defined_at(&self, schema_version: u32) -> Seqno {
+        let first = self.heads.iter().find(|head| head.info.schema_version == schema_version);
+        first.unwrap_or(self.head()).seqno
+    }
+
     /// The highest used id that this node has seen.
     pub fn known_max(&self) -> i64 {
         self.known.0.into_iter().max().unwrap_or(0)

@@ -433,8 +433,16 @@ impl Txn {
             return Err(Error::SchemaChanged { table: name.to_owned() });
         }
         let info = Arc::clone(info);
-        self.rest_on(info.created);
+        self.rest_on_definition(store, &info);
         Ok(info)
+    }
+
+    /// Notes that the statement's answer can show this definition of a table.
+    fn rest_on_definition(&mut self, store: &Store, info: &TableInfo) {
+        if zoo::on(Bug::DefinitionNotAwaited) {
+            return self.rest_on(info.created);
+        }
+        self.rest_on(store.tables[&info.id].defined_at(info.schema_version));
     }
 
     /// Returns whether the transaction has written another table that had this name, and whose writes it would not see here.

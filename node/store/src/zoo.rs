@@ -143,4 +143,10 @@ plait_base::planted_bugs! {
     ImportForgetsDeletes,
     /// A replay that begins again leaves out the statements that it has already run.
     ReplaySkipsStatements,
+    /// An answer shows a table's new definition before all serving nodes have it.
+    DefinitionNotAwaited,
+    /// A handler in a function or trigger takes a conflict, so that the statement goes on with an old row.
+    HandlerTakesConflict,
+    /// A statement in a function or trigger keeps its first rows after a handler has taken its error.
+    HandledStatementStays,
 }

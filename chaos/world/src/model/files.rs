@@ -24,7 +24,7 @@ use obligations::NodeSession;
 use oracle::Done;
 use plait_base::{BootEpoch, Budget, Draws, Index, ProposalId, Room, Slot, Term};
 use plait_replica::reference::{Reference, RoomVerdict};
-use plait_replica::tree::{Change, Ino, Op, Request};
+use plait_replica::tree::{Change, Ino, Op, Query, Request};
 use plait_replica::{Refusal, Reply};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +47,8 @@ pub struct FilesModel {
     calls: BTreeMap<RequestId, Call>,
     /// The unanswered requests that may wait for a lock.
     waiting: BTreeSet<RequestId>,
+    /// The share of the requests that end such a wait. Where it is low, a wait can outlast a fault.
+    wait_end_per_mille: u64,
     /// The two requests that wait for each other, and the time for which they have done so without a fault.
     deadlock: Option<([RequestId; 2], u64)>,
     /// The tickets for which an `Interrupt` was sent.
@@ -79,6 +81,7 @@ impl FilesModel {
             entries: vec![Index::ZERO],
             calls: BTreeMap::new(),
             waiting: BTreeSet::new(),
+            wait_end_per_mille: *Draws::new(plan.seed, "model.files.waits", 0).pick(&[100, 12]),
             deadlock: None,
             interrupted: BTreeSet::new(),
             open: BTreeMap::new(),
@@ -100,7 +103,7 @@ impl FilesModel {
         if id.number > 60 || (id.number > 1 && draws.chance(end_per_mille)) {
             return self.open.remove(&opened?).map(|(ino, _)| Request::Close { ino });
         }
-        if draws.chance(100)
+        if draws.chance(self.wait_end_per_mille)
             && self.deadlock.is_none()
             && let Some(request) = self.waiting.iter().find_map(|waiter| self.end_wait(*waiter, id.slot))
         {
@@ -121,6 +124,10 @@ impl FilesModel {
         match generator.request(&self.operations) {
             // The request reports its chunks as damaged, and a single node has no other copy.
             Request::Fetch { .. } if self.is_single => Some(Request::Fetch { chunks: Vec::new() }),
+            // Any change of a file's locks wakes its waiters, and would hide a missing wake-up.
+            Request::Lock { ino, .. } | Request::Unlock { ino, .. } if self.has_due_waiter(ino) => {
+                Some(Request::Ask(Query::Locks { ino }))
+            }
             request => Some(request),
         }
     }

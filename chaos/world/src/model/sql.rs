@@ -3,6 +3,7 @@
 //! This file checks each answer, and `errors` each error. `rows` says what a statement does, `transaction` what it may see, `session` what a
 //! command does to its session, and `history` checks each commit.
 
+mod columns;
 mod command;
 mod constraint;
 mod draw;
@@ -30,14 +31,18 @@ use plait_base::{BootEpoch, Draws, Index, ProposalId, Room, Slot, Term};
 use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
 use plait_sql::{Error, Rest, StepResult};
+use plait_store::TableInfo;
 use reasons::Reasons;
 use rivals::Rivals;
 use rows::{Answer, Statement, TABLES, TEMPORARY};
 use session::SessionState;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use transaction::{Executed, Transaction};
 use waits::Connection;
 
+/// The error of the statement that fails in [`Via::BeforeError`].
+const NOT_SUPPORTED: u16 = 1235;
 const REQUESTS_MAX: u32 = 40;
 const CLOSE_PER_MILLE: u64 = 30;
 /// The time-out of [`Command::GetLock`].
@@ -51,6 +56,8 @@ pub struct SqlModel {
     acknowledged: usize,
     /// The entry of the log that has made each state.
     entries: Vec<Index>,
+    /// The definitions of the tables in each state.
+    definitions: Vec<[Arc<TableInfo>; TABLES]>,
     /// The state and the last command of each connection.
     sessions: BTreeMap<u64, SessionState>,
     commands: BTreeMap<u64, Command>,
@@ -77,6 +84,7 @@ impl SqlModel {
             history: History::new(),
             acknowledged: 0,
             entries: vec![Index::ZERO],
+            definitions: Vec::new(),
             sessions: BTreeMap::new(),
             commands: BTreeMap::new(),
             unfinished: BTreeMap::new(),
@@ -183,6 +191,7 @@ impl SqlModel {
                 self.check_lock(session, pending, Lock::Named(*name), &text::answer(&results)?, causes)?;
             }
             Command::Resolve(id) => self.check_outcome(pending, *id, &text::answer(&results)?)?,
+            Command::Columns(table) => self.check_columns(pending, *table, &results)?,
             Command::Truncate(_) if !pending.has_changed_definition => {
                 return Err("it is acknowledged, but has not committed".to_owned());
             }
@@ -263,7 +272,10 @@ impl SqlModel {
         let reply = match reply {
             Ok(_) if expects_error => return Err("the statement that must fail has succeeded".to_owned()),
             Ok(reply) => reply,
-            Err(Error::After { done, .. }) if expects_error => {
+            Err(Error::After { done, error }) if expects_error => {
+                if error.code().0 != NOT_SUPPORTED && !self.has_cause(session, pending, &error, causes) {
+                    return Err(format!("the statement that must fail gets another error: {error}"));
+                }
                 return self.succeeded(session, pending, done, causes);
             }
             Err(error) => return self.failed(session, pending, &error, causes),
@@ -313,11 +325,13 @@ impl Model for SqlModel {
             return None;
         }
 
-        let session = self.sessions.entry(id.connection).or_default();
+        self.sessions.entry(id.connection).or_default();
         let command = match self.unresolved.pop_if(|_| id.number == 1) {
             Some(commit) => Command::Resolve(commit),
             None if self.unfinished.contains_key(&id.connection) => Command::More,
-            None => self.generator.command(session, draws),
+            None => self
+                .draw_columns(id.connection, draws)
+                .unwrap_or_else(|| self.generator.command(&self.sessions[&id.connection], draws)),
         };
         let request = command.request();
         self.commands.insert(id.connection, command);
@@ -440,6 +454,7 @@ impl Model for SqlModel {
         self.reasons.follow(commits, reference);
         self.history.follow(commits, reference.store())?;
         self.entries.resize(self.history.states.len(), reference.index());
+        self.follow_definitions(reference.store());
         Ok(())
     }
 

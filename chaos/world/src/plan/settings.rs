@@ -23,6 +23,9 @@ pub struct SettingsPlan {
     pub tombstone_bytes_max: u64,
     /// The share of the requests of `sql-model` that change a drawn definition or a session's setting.
     pub definitions_per_mille: u64,
+    /// The share of its requests that ask for a table's columns, while another client alters that table.
+    #[serde(default)]
+    pub columns_per_mille: u64,
 }
 
 impl SettingsPlan {
@@ -67,6 +70,7 @@ pub(super) fn draw(plan: &mut Plan) {
         tombstones_kept: vary(draws, usual.tombstones_kept, &[0, 4]),
         tombstone_bytes_max: vary(draws, usual.store.tombstone_bytes_max, &[64, 1000]),
         definitions_per_mille: *draws.pick(&[10, 30, 80]),
+        columns_per_mille: 700,
     });
     if plan.profile == "sql-model" && draws.chance(200) {
         plan.limits.row_queues = Some(false);

@@ -63,6 +63,8 @@ struct Running {
     /// The time of the last answer in that form, and whether the node may close the connection after it.
     answered_ns: u64,
     expects_hangup: bool,
+    /// Number of the node's proposals that had their verdicts when the last request in that form arrived.
+    settled_proposals: u64,
 }
 
 impl Running {
@@ -251,6 +253,7 @@ impl World {
             request: String::new(),
             requests: 0,
             answered_ns: self.now_ns,
+            settled_proposals: 0,
             expects_hangup: false,
         };
         self.clients[c].running = Some(running);
@@ -344,7 +347,7 @@ impl World {
 
     /// Records that a node begins to process a client's request. The first statement of a transaction sets the
     /// transaction's start time.
-    pub(super) fn asked(&mut self, _slot: Slot, ticket: Ticket) {
+    pub(super) fn asked(&mut self, slot: Slot, ticket: Ticket) {
         let c = client_of(ticket);
         if c == CLERK {
             self.clerk.begun_ns = self.now_ns;
@@ -354,9 +357,11 @@ impl World {
             return;
         }
         let now_ns = self.now_ns;
+        let settled_proposals = self.settled_proposals(slot);
         let client = &mut self.clients[c];
         let running = client.running.as_mut().expect("it waits");
         running.arrived = true;
+        running.settled_proposals = settled_proposals;
         if running.begun_ns == u64::MAX && matches!(running.stage, Stage::Whole | Stage::Statement(0)) {
             running.begun_ns = now_ns;
             self.loads[client.load].begun(client.local, &self.judge);

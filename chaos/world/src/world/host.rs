@@ -93,6 +93,8 @@ pub struct Host {
     /// True if a snapshot has replaced the log and no checkpoint has been written since. In that case, the older
     /// of the two checkpoint generations is unusable.
     pub one_generation: bool,
+    /// The time at which it has last received or installed a snapshot.
+    pub snapshot_ns: Option<u64>,
     /// Stable index of the node at the last check.
     pub stable: u64,
     /// Number of this host's actions so far. Part of the key for the host's random draws.
@@ -164,6 +166,7 @@ impl Host {
             transfer: None,
             bootstraps_since: None,
             one_generation: false,
+            snapshot_ns: None,
             stable: 0,
             counter: 0,
             mono_at_pause: None,

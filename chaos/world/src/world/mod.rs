@@ -42,7 +42,7 @@ use clock::Clock;
 use faults::Rolling;
 use host::Host;
 use net::{Frame, Net};
-use plait_base::rare::Forcing;
+use plait_base::rare::{Forcing, Impact};
 use plait_base::{BootEpoch, Bytes, ClusterId, Draws, Now, Slot, draw, kv as base_kv};
 use plait_replica::{Input, Limits, Output};
 use queue::Queue;
@@ -292,7 +292,12 @@ impl World {
         self.now_ns = at_ns;
         self.judge.now_ns = at_ns;
         self.counts.events += 1;
-        self.forcing.may_refuse = at_ns >= SET_UP_NS && !self.ending;
+        self.forcing.impact_max = match at_ns {
+            // The invariant `live` needs a time without faults, and a forced path is one.
+            _ if self.ending => Impact::Unforced,
+            ..SET_UP_NS => Impact::Conflict,
+            _ => Impact::Refusal,
+        };
         if self.counts.events > EVENTS_MAX && !self.plan.is_endless() {
             self.judge.broken(
                 "live",

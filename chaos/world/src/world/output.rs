@@ -243,11 +243,13 @@ impl World {
                 // The log may be replaced on disk before the node reports that.
                 self.host(slot).one_generation = true;
                 self.host(slot).receives_from = None;
+                self.host(slot).snapshot_ns = Some(self.now_ns);
                 self.counts.snapshots += 1;
             }
             Event::Consensus(Consensus::SnapshotInstalled { index }) => {
                 self.check_log_start(slot, index.next());
                 self.host(slot).one_generation = true;
+                self.host(slot).snapshot_ns = Some(self.now_ns);
                 self.transfer_installed(slot);
             }
             Event::Consensus(Consensus::LeaderChanged { .. }) if self.write_under_way(|at| at == slot) => {

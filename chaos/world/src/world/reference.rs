@@ -7,7 +7,7 @@
 use super::World;
 use super::promises::LoggedChunks;
 use crate::model::{Commit, RequestId};
-use plait_base::{Index, ProposalId, Room, Slot, Term};
+use plait_base::{BootEpoch, Index, ProposalId, Room, Slot, Term};
 use plait_consensus::Proposal;
 use plait_replica::reference::{Observation, Reference};
 use plait_replica::{Config, Ticket};
@@ -21,6 +21,8 @@ pub(super) struct LogObserver {
     /// Each request of a model's client, with the number of its workload.
     pub requests: BTreeMap<Ticket, (usize, RequestId)>,
     proposals: BTreeMap<ProposalId, (usize, RequestId)>,
+    /// The entries with the proposals of each process to each room, in order.
+    entries: BTreeMap<(Slot, BootEpoch, Room), Vec<Index>>,
     pub logged_chunks: LoggedChunks,
 }
 
@@ -31,6 +33,7 @@ impl LogObserver {
             due: BTreeSet::new(),
             requests: BTreeMap::new(),
             proposals: BTreeMap::new(),
+            entries: BTreeMap::new(),
             logged_chunks: LoggedChunks::default(),
         }
     }
@@ -87,6 +90,10 @@ impl World {
                 .broken("panic", format!("applying entry {index} panics: {}", crate::run::last_panic()));
         };
 
+        for id in ops.iter().map(|op| op.id) {
+            observer.entries.entry((id.slot, id.epoch, id.room)).or_default().push(index);
+        }
+
         observer.logged_chunks.follow(index, &ops);
         for (number, load) in self.loads.iter_mut().enumerate() {
             let Some(model) = load.model() else { continue };
@@ -99,6 +106,19 @@ impl World {
                 self.judge.broken("model", format!("{}, entry {index}: {why}", self.plan.loads[number].kind));
             }
         }
+    }
+
+    /// Number of a node's proposals of SQL and of the files whose verdicts it knows. Its limit no longer counts them.
+    pub(super) fn settled_proposals(&self, slot: Slot) -> u64 {
+        let (Some(machine), Some(observer)) = (&self.hosts[slot.at()].machine, &self.observer) else {
+            return 0;
+        };
+
+        let settled_in = |room: Room| {
+            let entries = observer.entries.get(&(slot, machine.epoch(), room))?;
+            Some(entries.partition_point(|index| *index <= machine.applied_in(room)) as u64)
+        };
+        [Room::Store, Room::Files].into_iter().filter_map(settled_in).sum()
     }
 
     /// Says why a model could not check the whole run, if that is so.

@@ -8,6 +8,7 @@ use plait_world::run::{OurBug, Verdict, run};
 use plait_world::zoo::{self, Bug};
 use serde_json::json;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
@@ -16,6 +17,9 @@ use std::time::Instant;
 const RANGE: u64 = 100_000;
 /// This number of generated scenarios takes about as long as one plan.
 const SCENARIOS_PER_SEED: u64 = 3;
+
+/// The runs without a bug so far, each by its command and by whether it was run twice. The value is true if it has failed.
+type Controls = BTreeMap<(String, bool), bool>;
 
 struct Row {
     bug: Bug,
@@ -55,6 +59,7 @@ pub fn table(
     as_json: bool,
 ) -> Result<(Verdict, RecordedSeeds), OurBug> {
     let mut rows = Vec::new();
+    let mut controls = Controls::new();
     if !as_json {
         println!(
             "{:<22} {:<10} {:>6} {:>7} {:>7}  {:<24} on the way",
@@ -63,7 +68,7 @@ pub fn table(
     }
     for bug in bugs {
         let first = recorded.and_then(|seeds| *seeds.get(bug.name())?);
-        let row = one(*bug, first, seeds, ranges, jobs, profile)?;
+        let row = one(*bug, first, seeds, ranges, jobs, profile, &mut controls)?;
 
         let is_replayed = first.is_some() && row.seed() == first;
         if recorded.is_some() && !is_replayed {
@@ -131,6 +136,7 @@ fn one(
     ranges: u64,
     jobs: usize,
     profile: &str,
+    controls: &mut Controls,
 ) -> Result<Row, OurBug> {
     zoo::release(Some(bug));
     let draw =
@@ -174,17 +180,28 @@ fn one(
     }
 
     let control = ToDraw { bug: None, ..draw };
-    let failed_controls = failing_seeds(&control, &found, bug)?;
+    let failed_controls = failing_seeds(&control, &found, bug, controls)?;
     Ok(Row { bug, found, seen_by, others, failed_controls, seconds })
 }
 
 /// Runs the seed that was found in each range, and returns the commands of those that fail.
-fn failing_seeds(draw: &ToDraw, found: &[Option<u64>], bug: Bug) -> Result<Vec<String>, OurBug> {
+fn failing_seeds(
+    draw: &ToDraw,
+    found: &[Option<u64>],
+    bug: Bug,
+    controls: &mut Controls,
+) -> Result<Vec<String>, OurBug> {
     let mut commands = Vec::new();
     for seed in (0..).zip(found).filter_map(|(range, n)| n.map(|n| range * RANGE + n)) {
-        if first_failure(draw, seed, bug)?.is_some() {
-            let of_scenario = format!("plait chaos scenarios --seeds {seed}");
-            commands.push(if bug.needs_scenarios() { of_scenario } else { draw.command(seed) });
+        let of_scenario = format!("plait chaos scenarios --seeds {seed}");
+        let command = if bug.needs_scenarios() { of_scenario } else { draw.command(seed) };
+
+        let has_failed = match controls.entry((command.clone(), bug.needs_twins())) {
+            Entry::Occupied(known) => *known.get(),
+            Entry::Vacant(new) => *new.insert(first_failure(draw, seed, bug)?.is_some()),
+        };
+        if has_failed {
+            commands.push(command);
         }
     }
     Ok(commands)
@@ -240,9 +257,12 @@ mod tests {
     fn a_control_run_names_the_seed_that_fails() {
         let bug = Bug::World(zoo::WorldBug::NoSync);
         let sound = ToDraw { profile: "calm".to_owned(), workload: None, bug: None };
-        assert_eq!(failing_seeds(&sound, &[None, Some(1)], bug).unwrap(), [""; 0]);
+        assert_eq!(failing_seeds(&sound, &[None, Some(1)], bug, &mut Controls::new()).unwrap(), [""; 0]);
 
         let broken = ToDraw { bug: Some("NoSync".to_owned()), ..sound };
-        assert_eq!(failing_seeds(&broken, &[None, Some(1)], bug).unwrap(), [broken.command(RANGE + 1)]);
+        assert_eq!(
+            failing_seeds(&broken, &[None, Some(1)], bug, &mut Controls::new()).unwrap(),
+            [broken.command(RANGE + 1)]
+        );
     }
 }

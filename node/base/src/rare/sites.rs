@@ -83,6 +83,10 @@ sites! {
     PlanEvicted: Delay, 500;
     /// A COMMIT waits for memory, and begins again.
     CommitAwaitsMemory: Delay, 20;
+    /// The apply of SQL's next entry waits for memory.
+    ApplyAwaitsMemory: Delay, 500;
+    /// A follower drops entries, as if it had too many that it has not applied.
+    BacklogDropped: Delay, 4;
 
     /// A statement is undone to wait for memory.
     MemoryAwaited: Rerun, 300;
@@ -105,6 +109,8 @@ sites! {
     ScanLocksRest: Conflict, 500;
     /// A statement does not ask the cluster's queues for its rows.
     RowQueueSkipped: Conflict, 200;
+    /// A transaction does not keep a row lock, as if it had too many.
+    RowLockNotKept: Conflict, 100;
 
     /// A proposal is refused as if the limit on waiting ones were 0.
     ProposalRefused: Refusal, 150;

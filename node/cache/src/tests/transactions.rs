@@ -108,3 +108,26 @@ fn a_watched_key_that_expires_aborts_exec_although_it_is_not_removed() {
         assert_eq!(pair.text(1, "MULTI\nEXEC").lines().last(), Some(answer));
     }
 }
+
+#[test]
+fn a_reader_is_woken_whatever_removes_its_stream() {
+    for removal in [
+        "DEL s",
+        "FLUSHALL",
+        "CONFIG SET active-expire yes",
+        "EXISTS s",
+        "MULTI\nEXEC",
+        "EVAL \"redis.call('EXISTS', 's')\" 0",
+    ] {
+        let mut pair = Pair::new();
+        pair.open(1);
+        pair.open(2);
+        pair.text(1, "CONFIG SET active-expire no\nXGROUP CREATE s g $ MKSTREAM\nPEXPIRE s 50\nWATCH s");
+        assert_eq!(pair.text(2, "XREADGROUP GROUP g ann BLOCK 0 STREAMS s >"), "");
+
+        pair.now_ms += 100;
+        pair.text(1, removal);
+        pair.go_on();
+        assert_eq!(pair.server.blocked(), 0, "{removal}");
+    }
+}

@@ -18,6 +18,10 @@ impl Member {
         self.group.origin.max = max;
     }
 
+    pub fn proposed(&self) -> u64 {
+        self.group.origin.proposed()
+    }
+
     pub fn propose(&mut self, now: Now, room: Room, op: Bytes) -> Result<ProposalId, Refusal> {
         if !self.started() {
             return Err(Refusal::NotStarted);

@@ -11,6 +11,7 @@ use crate::session::env::{Env, Place};
 use crate::session::state::Warnings;
 use crate::statement::compiled::Parsed;
 use crate::statement::run::{Ended, Run};
+use plait_store::zoo::{self, Bug};
 use plait_store::{Datum, Error, StepResult, Value};
 use std::sync::Arc;
 
@@ -115,10 +116,14 @@ impl Nested {
             match ran {
                 Err(Stop::Pause) => return Err(Stop::Pause),
                 // Only a new attempt of the whole statement helps after a conflict.
-                Err(Stop::Fail(error)) if error.retry() => return Err(Stop::Fail(error)),
+                Err(Stop::Fail(error)) if error.retry() && !zoo::on(Bug::HandlerTakesConflict) => {
+                    return Err(Stop::Fail(error));
+                }
                 Err(Stop::Fail(error)) => {
                     self.interpreter.failed(*error, env.vars)?;
-                    self.before.into_iter().for_each(|before| env.back_to(before));
+                    if let Some(before) = self.before.filter(|_| !zoo::on(Bug::HandledStatementStays)) {
+                        env.back_to(before);
+                    }
                 }
                 Ok(()) => self.interpreter.succeeded(env.vars),
             }

@@ -239,6 +239,13 @@ impl Job {
         self.depends_on = self.depends_on.max(seqno);
     }
 
+    /// Notes that the reply can show a database or a user's rights. A node without a lease answers from what it knows.
+    pub(super) fn rest_on_objects(&mut self, store: &Store, ctx: &Context<'_>) {
+        if ctx.may_read.is_ok() {
+            self.rest_on(store.objects_changed());
+        }
+    }
+
     /// Takes the verdict and returns its `first` and `last` fields: reserved ids, or row counts of an addition.
     /// If the operation was refused, the reply must wait until the newest published position is stable.
     pub(super) fn ruled(&mut self, store: &Store) -> Result<(i64, i64), Error> {

@@ -8,6 +8,7 @@
 //! The scripts must give the same output for any size of the slices in which statements run.
 
 mod costs;
+mod definitions;
 mod flat;
 mod json_comparisons;
 mod kept;

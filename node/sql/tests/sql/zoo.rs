@@ -27,6 +27,9 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::UnpublishedReleaseMissed
         | Bug::ImportForgetsDeletes
         | Bug::ReplaySkipsStatements
+        | Bug::DefinitionNotAwaited
+        | Bug::HandlerTakesConflict
+        | Bug::HandledStatementStays
         | Bug::AttemptKeepsRowCount => return None,
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,

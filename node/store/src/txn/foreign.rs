@@ -276,7 +276,7 @@ impl Txn {
         let now = table.head_at(store.applied()).map(|head| head.info.schema_version);
         match then.filter(|head| Some(head.info.schema_version) == now) {
             Some(head) => {
-                self.rest_on(head.info.created);
+                self.rest_on_definition(store, &head.info);
                 Ok(Arc::clone(&head.info))
             }
             None => {

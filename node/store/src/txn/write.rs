@@ -287,6 +287,9 @@ impl Txn {
         before: Option<&[u8]>,
         after: Option<&[Value]>,
     ) -> Result<(), Error> {
+        // The change can also show that a foreign key has been dropped.
+        self.rest_on(store.referrers_changed);
+
         match before.filter(|_| self.has_children(store, info)) {
             Some(before) => self.set_off(store, info, before, after),
             None => Ok(()),

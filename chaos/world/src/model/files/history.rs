@@ -2,7 +2,9 @@
 
 use super::oracle::{Chunks, Done, Inode, Oracle, require};
 use plait_base::{Bytes, Seqno, Slot};
-use plait_replica::tree::{Answer, Change, Entry, Errno, Ino, Kind, Op, Part, Query, Space, Terms, Tree};
+use plait_replica::tree::{
+    Answer, Change, Chunk, Entry, Errno, Ino, Kind, Op, Part, Query, Space, Terms, Tree,
+};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -40,7 +42,9 @@ impl History {
     /// Applies an operation, and checks the tree's verdict.
     pub fn apply(&mut self, op: &Op, terms: Terms, verdict: &Done) -> Result<(), String> {
         // The tree also refuses a merge if its range was rewritten with the same bytes.
-        if matches!((&op.change, verdict), (Change::Merge { .. }, Err(Errno::Again))) {
+        if let (&Change::Merge { ino, at, chunk, .. }, Err(Errno::Again)) = (&op.change, verdict)
+            && self.may_have_outlived(ino, at, chunk)
+        {
             return Ok(());
         }
 
@@ -49,6 +53,13 @@ impl History {
             return Err(format!("{op:?} has the verdict {verdict:?}, and {expected:?} in the model"));
         }
         Ok(())
+    }
+
+    /// Returns whether a file has changed since some state from which this merge can have been made.
+    fn may_have_outlived(&self, ino: Ino, at: u64, chunk: Chunk) -> bool {
+        let Ok(now) = self.now.inode(ino) else { return false };
+        let mut earlier = self.states.iter().rev().filter_map(|state| state.inode(ino).ok());
+        earlier.any(|file| file.cells != now.cells && file.merged_bytes(at, chunk).is_some())
     }
 
     /// Ends an entry of the log, and compares the state with that of `tree`.

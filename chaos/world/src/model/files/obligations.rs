@@ -4,7 +4,7 @@ use super::FilesModel;
 use super::call::Call;
 use crate::world::MS;
 use plait_base::{ProposalId, Slot};
-use plait_replica::tree::Change;
+use plait_replica::tree::{Change, Ino};
 
 /// Without a fault, a request stops waiting within this time once its lock is free, or it is interrupted.
 const WAKE_NS_MAX: u64 = 300 * MS;
@@ -63,6 +63,11 @@ impl FilesModel {
         let state = &self.history.now;
         let is_free = state.inode(ino).is_ok_and(|inode| inode.blocker(&lock).is_none());
         call.is_interrupted || is_free && state.is_alive(lock.slot, lock.life)
+    }
+
+    pub(super) fn has_due_waiter(&self, ino: Ino) -> bool {
+        let mut calls = self.waiting.iter().map(|id| &self.calls[id]);
+        calls.any(|call| call.conflict().is_some_and(|(_, file, _)| file == ino) && self.must_wake(call))
     }
 
     pub(super) fn check_waiters(&mut self, calm_ns: u64) -> Result<(), String> {

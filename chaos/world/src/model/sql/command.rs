@@ -67,6 +67,8 @@ pub enum Command {
     /// Changes a table's definition, and keeps its rows.
     Alter(usize, Alteration),
     Truncate(usize),
+    /// A query outside a transaction that shows a table's columns, and none of its rows.
+    Columns(usize),
     /// A statement that commits implicitly, and changes no row of the model.
     Committing(&'static str),
     /// A statement that leaves the transaction and the rows as they are.
@@ -146,6 +148,7 @@ impl Command {
             })),
             Command::Alter(number, change) => sql(format!("ALTER TABLE {} {}", table(*number), change.text)),
             Command::Truncate(number) => sql(format!("TRUNCATE {}", table(*number))),
+            Command::Columns(number) => sql(format!("SELECT * FROM {} LIMIT 0", table(*number))),
             Command::Resolve(id) => {
                 sql(format!("SELECT FIELD(WSREP_TRX_STATUS('{id}'), 'committed', 'rolled back')"))
             }

@@ -111,7 +111,13 @@ impl SqlModel {
         self.reasons.locks.was_given_away(id.slot, name, self.connections[&id.connection].opened_at)
     }
 
-    fn has_cause(&self, session: &SessionState, pending: &Pending, error: &Error, causes: Causes) -> bool {
+    pub(super) fn has_cause(
+        &self,
+        session: &SessionState,
+        pending: &Pending,
+        error: &Error,
+        causes: Causes,
+    ) -> bool {
         let id = pending.id;
         let oldest = self.entries[session.open.as_ref().and_then(|it| it.oldest).unwrap_or(pending.oldest)];
         let was_table_locked = self.reasons.locks.was_held(named::OF_TABLE, oldest);

@@ -213,6 +213,7 @@ impl SessionState {
             | Command::Prepare(_)
             | Command::Alter(..)
             | Command::Truncate(_)
+            | Command::Columns(_)
             | Command::Resolve(_) => {}
         }
     }

@@ -213,15 +213,12 @@ impl World {
     /// within a time limit.
     pub(in crate::world) fn settle(&mut self, looks: &[Option<Look>; 3]) {
         let looks = &looks[..self.plan.slots().len()];
-        // That site goes on aborting transfers after the last fault.
-        let aborts_transfers =
-            self.plan.limits.forced_per_mille(plait_base::rare::Site::SnapshotReleased) > 0;
-        let heal_ns_max = if aborts_transfers { 2 * live::HEAL_NS_MAX } else { live::HEAL_NS_MAX };
-        if self.now_ns > self.ended_ns + heal_ns_max {
+        if self.now_ns > self.ended_ns + live::HEAL_NS_MAX {
             let why = self.what_hangs(looks);
-            return self
-                .judge
-                .broken("live", format!("{} s after the last fault: {why}", heal_ns_max / 1_000_000_000));
+            return self.judge.broken(
+                "live",
+                format!("{} s after the last fault: {why}", live::HEAL_NS_MAX / 1_000_000_000),
+            );
         }
         let idle = self.clients.iter().all(|c| c.idle);
         let whole = looks.iter().all(|look| look.as_ref().is_some_and(|l| l.status.state == State::Synced));

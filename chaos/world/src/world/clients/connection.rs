@@ -4,9 +4,9 @@
 //! with an excuse. It reports a time-out only after that time.
 
 use crate::model::{Causes, Kill, Model, RequestId};
-use crate::world::World;
 use crate::world::process::brief;
 use crate::world::story::Level;
+use crate::world::{MS, World};
 use plait_base::{Index, Outcome, Room, Slot};
 use plait_replica::{Input, Reply};
 use plait_sql::Error;
@@ -115,6 +115,7 @@ impl World {
         running.waiting = None;
         running.answered_ns = self.now_ns;
         running.expects_hangup = ends_session(reply);
+        let settled_proposals = running.settled_proposals;
 
         let (model, id) = self.model_of(c).expect("only a model's clients have connections");
         let found = model.answered(id, reply, causes);
@@ -131,7 +132,8 @@ impl World {
         if let Err(why) = found.and_then(|()| self.check_shown(shown)) {
             return self.judge.broken("model", format!("{workload}, {id}: {why}"));
         }
-        if let Err(why) = self.check_cause(id.slot, reply, causes, needs_primary) {
+        let has_cause = self.check_cause(id.slot, reply, causes, needs_primary);
+        if let Err(why) = has_cause.and_then(|()| self.check_busy(id.slot, reply, settled_proposals)) {
             return self.judge.broken("cause", format!("{workload}, {id}: {why}"));
         }
         self.send_next(c);
@@ -178,6 +180,25 @@ impl World {
             _ => return Ok(()),
         };
         Err(format!("{why}: {error}"))
+    }
+
+    /// Checks that a node which is busy can have had so many open proposals since the request arrived.
+    fn check_busy(&self, slot: Slot, reply: &Reply, settled_before: u64) -> Result<(), String> {
+        let Some(Error::Busy { what: "proposals_max", max }) = error_of(reply) else { return Ok(()) };
+        let host = &self.hosts[slot.at()];
+        let Some(machine) = &host.machine else { return Ok(()) };
+
+        // A snapshot has no verdicts, so the proposals in it stay open until their time-out.
+        let timeout_ns = self.plan.limits.commit_timeout_ms * MS;
+        if host.snapshot_ns.is_some_and(|at| self.now_ns < at + timeout_ns) {
+            return Ok(());
+        }
+
+        let open = machine.proposed() - settled_before;
+        if open < max {
+            return Err(format!("it is refused for {max} open proposals, but the node had at most {open}"));
+        }
+        Ok(())
     }
 
     /// Checks that no node could now answer a read with an older state than a client has seen.

@@ -6,7 +6,7 @@ use crate::world::{Happening, MS, Options, World};
 use plait_base::{BootEpoch, ProposalId, Room, Seqno, Slot};
 use plait_replica::tree::{Answer, Errno};
 use plait_replica::{Refusal, Reply};
-use plait_sql::Error;
+use plait_sql::{Error, StepResult};
 
 const N1: Slot = Slot::ALL[0];
 const FORGED_FROM_NS: u64 = 1000 * MS;
@@ -96,10 +96,13 @@ fn errors_of_writes() -> Vec<Error> {
 
 #[test]
 fn each_error_of_sql_needs_a_reason() {
+    let done = StepResult::Done(Default::default());
     let mut errors = vec![
         ("NOWAIT", numbered(3572)),
         ("CALL", numbered(1317)),
         ("SELECT", Error::Busy { what: "proposals_max", max: 2 }),
+        ("INSERT", Error::Busy { what: "proposals_max", max: 2 }),
+        ("RESET MASTER", Error::After { done: vec![done], error: Box::new(numbered(1114)) }),
         ("SELECT", Error::TooLarge { what: "a write-set", got: 1501, max: 1500 }),
     ];
     errors.extend(errors_of_writes().into_iter().map(|error| ("INSERT", error)));
@@ -126,6 +129,7 @@ fn each_answer_of_the_files_without_a_verdict_needs_a_reason() {
     let mut answers = vec![
         ("Files(Unlock", Reply::Files(Ok(Answer::Done))),
         ("Files(Ask", Reply::Refused(Refusal::Busy { what: "proposals_max", max: 2 })),
+        ("Files(Change", Reply::Refused(Refusal::Busy { what: "proposals_max", max: 2 })),
     ];
     answers.extend(errors.map(|(part, errno)| (part, Reply::Files(Err(errno)))));
     answers.extend(outages(Room::Files).map(|refusal| ("Files(Change", Reply::Refused(refusal))));

@@ -5,6 +5,7 @@
 //! Not here: waiting (`row_locks`).
 
 use super::ranges::RangeSet;
+use plait_base::rare::{self, Site};
 use plait_store::LockMode;
 use plait_store::key::{self, Key};
 use plait_store::txn::locks::{KeyRange, KeySpace};
@@ -130,7 +131,9 @@ impl Granted {
 
     /// The holder, if it may take another lock.
     fn with_room(holders: &mut BTreeMap<u64, Holder>, me: u64) -> Option<&mut Holder> {
-        Some(holders.entry(me).or_default()).filter(|it| it.keys.len() + it.ranges < LOCKS_MAX)
+        let holder = holders.entry(me).or_default();
+        let is_full = holder.keys.len() + holder.ranges >= LOCKS_MAX || rare::forced(Site::RowLockNotKept);
+        (!is_full).then_some(holder)
     }
 
     pub fn add_key(&mut self, me: u64, space: KeySpace, key: Key, mode: LockMode) {

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// One byte of a file.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq)]
 pub struct Cell {
     /// The value, and the chunk that it keeps in use; `None` if the byte is only reserved.
     pub data: Option<(u8, Chunk)>,
@@ -31,6 +31,13 @@ impl Inode {
     /// The written bytes of a range, with their offsets.
     pub fn bytes(&self, range: Range<u64>) -> impl Iterator<Item = (u64, u8)> {
         self.cells.range(range).filter_map(|(at, cell)| Some((*at, cell.data?.0)))
+    }
+
+    /// The bytes that a merge into this chunk would write at an offset; `None` if the file has others there.
+    pub fn merged_bytes(&self, at: u64, chunk: Chunk) -> Option<Vec<u8>> {
+        let end = at.checked_add(chunk.bytes.into()).filter(|end| *end <= self.attr.size)?;
+        let bytes: Vec<u8> = (at..end).map(|at| self.byte(at).unwrap_or(0)).collect();
+        (name_of(&bytes) == chunk.name).then_some(bytes)
     }
 
     fn reserved(&self, range: Range<u64>) -> u64 {
@@ -161,9 +168,8 @@ impl Oracle {
     /// Accepts a merge only if its chunk has the present bytes of the range.
     pub(super) fn merge(&mut self, ino: Ino, at: u64, chunk: Chunk, chunks: &mut Chunks) -> Done {
         let file = self.file(ino)?;
-        let range = range(at, chunk.bytes.into())?;
-        let bytes: Vec<u8> = range.clone().map(|at| file.byte(at).unwrap_or(0)).collect();
-        require(range.end <= file.attr.size && name_of(&bytes) == chunk.name, Errno::Again)?;
+        range(at, chunk.bytes.into())?;
+        let bytes = file.merged_bytes(at, chunk).ok_or(Errno::Again)?;
         require(self.fits(chunk.bytes.into(), 0), Errno::NoSpace)?;
 
         self.fill(ino, at, chunk, &bytes);
