@@ -10,6 +10,7 @@ mod long;
 mod owner;
 mod programs;
 mod real_faults;
+mod situations;
 mod statements;
 mod states;
 mod workers;

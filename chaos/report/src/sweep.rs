@@ -7,6 +7,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 const OWN_STYLE: &str = include_str!("page/sweep.css");
+const REQUEST_CHARS_MAX: usize = 90;
 
 fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
@@ -22,6 +23,15 @@ fn prose(value: &Value) -> String {
         if at % 2 == 1 { format!("<code>{part}</code>") } else { part.to_owned() }
     };
     text(value).split('`').enumerate().map(part).collect()
+}
+
+/// The beginning of a request. The whole text is its title.
+fn statement(shape: &Value) -> String {
+    let whole = shape.as_str().unwrap_or_default();
+    match whole.char_indices().nth(REQUEST_CHARS_MAX) {
+        Some((end, _)) => format!("<span title=\"{}\">{}…</span>", html(whole), html(&whole[..end])),
+        None => html(whole),
+    }
 }
 
 /// A clause as the beginning of a sentence.
@@ -50,12 +60,18 @@ fn message(message: &Value) -> String {
     let (class, run) = if message["run"] == 2 { ("second", "second order, ") } else { ("", "") };
     let (failure, sign) = if message["is_failure"] == true { ("failure", "✘ ") } else { ("", "") };
     let (service, request, answer) =
-        (text(&message["service"]), text(&message["request"]), prose(&message["answer"]));
+        (text(&message["service"]), statement(&message["request"]), prose(&message["answer"]));
+    let asked = format!("<small>{run}{service}</small> <code>{request}</code>");
     let lane = message["lane"].as_u64().unwrap_or(1);
-    format!(
-        "{skipped}{event}<li class=\"{class}\" style=\"--lane: {lane}\"><div class=\"arrow\"><small>{run}{service}</small> <code>{request}</code></div>\
-         <div class=\"arrow back {failure}{lost}\">{sign}{answer}</div></li>\n"
-    )
+
+    let arrows = if message["has_arrived"] == false {
+        format!("<div class=\"arrow failure lost\">{asked}</div><div class=\"remark\">{sign}{answer}</div>")
+    } else {
+        format!(
+            "<div class=\"arrow\">{asked}</div><div class=\"arrow back {failure}{lost}\">{sign}{answer}</div>"
+        )
+    };
+    format!("{skipped}{event}<li class=\"{class}\" style=\"--lane: {lane}\">{arrows}</li>\n")
 }
 
 /// A sequence diagram, with a lane for each connection.
@@ -86,6 +102,14 @@ fn measures(all: &Value) -> String {
     list(all).iter().map(prose).collect::<Vec<_>>().join("; ")
 }
 
+fn harmless(situations: &[Value]) -> String {
+    let one = |it: &Value| {
+        let faults: Vec<String> = list(&it["faults"]).iter().map(text).collect();
+        format!("{}: {}.", capital(&it["situation"]), faults.join(", "))
+    };
+    situations.iter().map(one).collect::<Vec<_>>().join(" ")
+}
+
 fn differences(groups: &[Value]) -> String {
     let group = |group: &Value| {
         let example = match list(&group["cases"]).len() {
@@ -96,10 +120,21 @@ fn differences(groups: &[Value]) -> String {
                 text(&group["repeat"])
             ),
         };
+        let cause = match prose(&group["cause"]) {
+            cause if cause.is_empty() => cause,
+            cause => format!("The cause: {cause}. "),
+        };
+
+        let sequence = list(&group["sequence"]);
+        let diagram = if group["state"] == "to-review" && !sequence.is_empty() {
+            diagram(sequence)
+        } else {
+            String::new()
+        };
         paragraph(
             &capital(&group["state"]).replace('-', " "),
-            &format!("{}. {}{example}", prose(&group["effect"]), prose(&group["advice"])),
-        )
+            &format!("{}. {cause}{}{example}", prose(&group["effect"]), prose(&group["advice"])),
+        ) + &diagram
     };
     let all: String = groups.iter().map(group).collect();
     if all.is_empty() {
@@ -112,6 +147,7 @@ fn differences(groups: &[Value]) -> String {
 fn finding((at, finding): (usize, &Value)) -> String {
     let (diagram, repeat) = (diagram(list(&finding["sequence"])), text(&finding["repeat"]));
     let [failure, outcome, reaction] = ["failure", "outcome", "reaction"].map(|name| prose(&finding[name]));
+    let accept = text(&finding["accept"]);
     let effect = paragraph("The effect", &measures(&finding["effect"]));
     let remedy = paragraph("The usual remedy", &text(&finding["remedy"]));
     let (number, cases) = (at + 1, list(&finding["cases"]).len());
@@ -122,7 +158,8 @@ fn finding((at, finding): (usize, &Value)) -> String {
 <p><b>The harm.</b> If {failure}, {outcome}.</p>
 {effect}<p><b>The application.</b> {reaction}{others}</p>
 {diagram}
-{remedy}<p>This repeats the case:</p><code class=\"repeat\">{repeat}</code></section>\n"
+{remedy}<p>This repeats the case:</p><code class=\"repeat\">{repeat}</code>
+<p>To live with it, add this line to the accepted file:</p><code class=\"repeat\">{accept}</code></section>\n"
     )
 }
 
@@ -161,13 +198,18 @@ fn grid(sweep: &Value) -> String {
         let request = &sweep["recorded"][*at as usize];
         let case = |failure: &Value| cases.iter().copied().find(|case| case["failure"] == *failure);
         let cells: String = failures.iter().map(|failure| cell(case(failure), findings)).collect();
-        let (service, shape) = (text(&request["service"]), text(&request["shape"]));
+        let (service, shape) = (text(&request["service"]), statement(&request["shape"]));
         let subject = request["commits"]
             .as_str()
-            .map(|write| format!(" of <code>{}</code>", html(write)))
+            .map(|_| format!(" of <code>{}</code>", statement(&request["commits"])))
             .unwrap_or_default();
+        let branch = match cases[0]["branch"].as_str() {
+            Some("first") => ", first order",
+            Some("next") => ", order after another",
+            _ => "",
+        };
         format!(
-            "<tr><th scope=\"row\"><small>{} {service}</small> <code>{shape}</code>{subject}</th>{cells}</tr>\n",
+            "<tr><th scope=\"row\"><small>{} {service}{branch}</small> <code>{shape}</code>{subject}</th>{cells}</tr>\n",
             at + 1
         )
     };
@@ -183,8 +225,8 @@ pub(crate) fn page(sweep: &Value) -> String {
     let count = |name: &str| sweep["counts"][name].as_u64().unwrap_or_default();
     let [tried, harmful, left_out, not_reached, not_tried] =
         ["tried", "harmful", "left_out", "not_reached", "not_tried"].map(count);
-    let [verdict, sentence, covers, outside] =
-        ["verdict", "sentence", "services_title", "outside"].map(|name| prose(&sweep[name]));
+    let [verdict, sentence, covers] =
+        ["verdict", "sentence", "services_title"].map(|name| prose(&sweep[name]));
     let (word, grid) = (capital(&sweep["verdict"]), grid(sweep));
     let sentence = if harmful > 0 { format!("harm in {harmful} of {tried} cases") } else { sentence };
 
@@ -192,6 +234,8 @@ pub(crate) fn page(sweep: &Value) -> String {
     let (usual, differences) =
         (paragraph("The usual effect", &measures(&sweep["usual"])), differences(list(&sweep["differences"])));
     let varying = paragraph("Values that vary without a fault", &measures(&sweep["varying"]));
+    let harmless = paragraph("Tried without harm", &harmless(list(&sweep["harmless"])));
+    let outside = paragraph("Not tried", &capital(&sweep["outside"]));
     let late = items("The order is stored only after its run", &sweep["stored_late"]);
     let doubts = items("What the sweep could not see", &sweep["doubts"]);
     let unconfirmed = items(
@@ -205,10 +249,9 @@ pub(crate) fn page(sweep: &Value) -> String {
 <title>A sweep: {word}</title><style>{STYLE}{OWN_STYLE}</style></head><body>
 <p class=\"kicker\">A sweep on {covers}</p>
 <h1><span class=\"verdict-{verdict}\">{word}:</span> {sentence}.</h1>
-<p>Cases: {tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried.
-Outside this sweep: {outside}.</p>
-{usual}{varying}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
-<p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a failure that the request can't have.</p>
+<p>Cases: {tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried.</p>
+{harmless}{outside}{usual}{varying}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
+<p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a fault that a sweep does not make at this request.</p>
 {grid}</section>
 {unconfirmed}{late}</body></html>\n"
     )

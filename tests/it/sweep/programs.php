@@ -236,6 +236,87 @@ $programs = [
             fclose($client);
         }
     },
+    'look-then-store' => function (string $table) use ($connect, $order): void {
+        $db = $connect();
+        if ($db->query("SELECT 1 FROM $table WHERE name = '$order'")->num_rows === 0) {
+            $db->query("INSERT IGNORE INTO $table (name) VALUES ('$order')");
+        }
+    },
+    'rate-limit' => function () use ($redis): void {
+        $cache = $redis();
+        $cache->incr('rate') === 1 && $cache->expire('rate', 3600);
+    },
+    'cached-price' => function () use ($redis, $send, $storeOnce): void {
+        $cache = $redis();
+        $cache->get('price') === false && $cache->setEx('price', 3600, '10');
+        $send($storeOnce);
+    },
+    'gives-up' => function (string $exitCode) use ($send, $storeOnce): void {
+        for ($attempt = 0; $attempt < 3; $attempt++) {
+            try {
+                $send($storeOnce);
+                return;
+            } catch (mysqli_sql_exception $error) {
+                $isRefused = $error->getCode() === 2002;
+            }
+        }
+        exit($isRefused ? (int) $exitCode : 1);
+    },
+    'sold-out' => function () use ($connect, $order): void {
+        $db = $connect();
+        $db->query('BEGIN');
+        $db->query('UPDATE stock SET qty = qty - 1 WHERE qty > 99');
+        if ($db->affected_rows > 0) {
+            $db->query("INSERT INTO orders (name) VALUES ('$order')");
+            $db->query('COMMIT');
+            return;
+        }
+
+        $db->query('ROLLBACK');
+        $wait = fn () => $connect()->query("INSERT INTO ledger VALUES (UUID(), '$order', 1)");
+        try {
+            $wait();
+        } catch (mysqli_sql_exception) {
+            $wait();
+        }
+    },
+    'empty-lock' => fn () => $send('BEGIN', 'SELECT name FROM jobs WHERE name > "a" FOR UPDATE', $store, 'COMMIT'),
+    // One script both fetches and acknowledges a job. After a failed acknowledgement, the worker fetches no more.
+    'script-worker' => function () use ($redis, $send, $retry): void {
+        $script = "if ARGV[1] == 'fetch' then return redis.call('LINDEX', KEYS[1], 0) end redis.call('LPOP', KEYS[1])";
+        for (;; usleep(50_000)) {
+            $job = $redis()->eval($script, ['orders', 'fetch'], 1);
+            if ($job !== false) {
+                $retry(fn () => $send("INSERT IGNORE INTO order_keys VALUES ('$job')"));
+                try {
+                    $redis()->eval($script, ['orders', 'ack'], 1);
+                } catch (RedisException) {
+                    sleep(3600);
+                }
+            }
+        }
+    },
+    // It stops waiting for a read, and takes that answer for the one to its next read.
+    'impatient-server' => function (string $path) use ($send): void {
+        @unlink($path);
+        $server = stream_socket_server("unix://$path");
+        for ($cache = false; $client = stream_socket_accept($server, -1); fclose($client)) {
+            $name = trim(fgets($client));
+            if ($cache === false || feof($cache)) {
+                $cache = fsockopen('127.0.0.1', parse_url(getenv('REDIS_URL'))['port']);
+                fwrite($cache, "AUTH plait\r\n");
+                fgets($cache);
+            }
+
+            stream_set_timeout($cache, 1);
+            fwrite($cache, "EVAL_RO \"return {ok = ARGV[1]}\" 0 $name\r\n");
+            $answer = fgets($cache);
+            if ($answer !== false) {
+                $send(sprintf("INSERT INTO ledger VALUES ('%s', '%s', 1)", $name, trim($answer)));
+                fwrite($client, 'ok');
+            }
+        }
+    },
     'restless-worker' => function () use ($send): void {
         while ($send("INSERT INTO orders (name) VALUES ('noise')")) {
             usleep(100_000);

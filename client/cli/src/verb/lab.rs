@@ -2,6 +2,7 @@
 
 mod assignment;
 mod rehearsal;
+mod starvation;
 
 use crate::cli::Ctx;
 use crate::say::{self, print_line};

@@ -6,7 +6,7 @@ use plait_control::aim::{Case, LATE_BY};
 use plait_control::fail::Res;
 use plait_control::faults;
 use plait_control::text::{counted, quoted};
-use plait_sweep::{ACCEPTED_FILE, Counts, Finding, Group, Options, Swept, WAIT_LIMIT};
+use plait_sweep::{ACCEPTED_FILE, Counts, Finding, Group, Harmless, Options, Swept, WAIT_LIMIT};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub struct SweepArgs {
     /// A shell command that must succeed, for state outside the database
     #[arg(long, value_name = "COMMAND")]
     check_command: Vec<String>,
-    /// Undo each run after the first, so that all begin with the same data; this also undoes other clients' writes
+    /// Undo each run after the first, so that all begin with the same data and the first order can get faults too; this also undoes other clients' writes
     #[arg(long)]
     reset: bool,
     /// A shell command that prepares each run
@@ -67,7 +67,7 @@ pub struct SweepArgs {
     /// The file of effects that do no harm [default: plait-sweep.accepted]
     #[arg(long, value_name = "FILE")]
     accepted: Option<PathBuf>,
-    /// Longest delay of a late answer; make it longer than your time-outs [default: 6s]
+    /// Length of a late answer and of an outage; make it longer than your time-outs and retries [default: 6s]
     #[arg(long, value_name = "SPAN", value_parser = faults::span)]
     late_by: Option<Duration>,
     /// Longest wait for late work, and for the application to work again after a case [default: 100s]
@@ -111,13 +111,14 @@ fn listed(name: &str, heading: &str, cases: &[String]) -> String {
 fn to_review(say: &Say, group: &Group) -> String {
     let cases = counted(group.cases.len() as u64, "case");
     let mut text = say.strong(&format!("To review: {}.", group.effect));
+    text.extend((!group.cause.is_empty()).then(|| row("cause", &group.cause)));
     text.extend(group.failure.iter().map(|failure| row(&cases, &format!("such as if {failure}"))));
     text.extend((!group.advice.is_empty()).then(|| row("advice", &group.advice)));
     text.extend(group.repeat.iter().map(|repeat| row("repeat it", repeat)));
     text + "\n\n"
 }
 
-fn finding(say: &Say, number: usize, finding: &Finding) -> String {
+fn finding(say: &Say, number: usize, finding: &Finding, file: &str) -> String {
     let title = format!("{number}. If {}, {}.", finding.failure, finding.outcome);
     let alike = counted(finding.cases.len() as u64 - 1, "more case");
     let rows = [
@@ -126,13 +127,15 @@ fn finding(say: &Say, number: usize, finding: &Finding) -> String {
         (!finding.remedy.is_empty()).then(|| row("remedy", finding.remedy)),
         (finding.cases.len() > 1).then(|| row("alike", &alike)),
         Some(row("repeat it", &finding.repeat)),
+        Some(row("live with it", &format!("add this line to {file}: {}", finding.accept))),
     ];
     say.strong(&title) + &rows.into_iter().flatten().collect::<String>() + "\n\n"
 }
 
 fn text(say: &Say, swept: &Swept, options: &Options) -> String {
+    let file = options.accepted.as_ref().map_or(ACCEPTED_FILE.into(), |path| path.to_string_lossy());
     let mut text: String =
-        (1..).zip(&swept.findings).map(|(number, one)| finding(say, number, one)).collect();
+        (1..).zip(&swept.findings).map(|(number, one)| finding(say, number, one, &file)).collect();
     text.extend(swept.differences.iter().filter(|group| group.is_open()).map(|group| to_review(say, group)));
     // The findings above have told of each violation.
     let mut verdict = swept.ended.verdict.clone();
@@ -153,7 +156,6 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
     text += &listed("failed, stored", heading, &swept.unconfirmed);
     text += &listed("stored late", "the order is stored only after its run:", &swept.stored_late);
 
-    let file = options.accepted.as_ref().map_or(ACCEPTED_FILE.into(), |path| path.to_string_lossy());
     for (state, name, rest) in [
         ("to-review", "to review", format!("; if none does harm, --accept adds them to {file}")),
         ("accepted", "accepted", format!(", in {file}")),
@@ -163,7 +165,11 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
         text.extend((count > 0).then(|| row(name, &(counted(count, "unusual effect") + &rest))));
     }
 
-    text += &row("not shown", &swept.outside);
+    for (at, Harmless { situation, faults }) in swept.harmless.iter().enumerate() {
+        let faults: Vec<&str> = faults.iter().map(|it| it.word()).collect();
+        text += &row(if at == 0 { "no harm in" } else { "" }, &format!("{situation}: {}", faults.join(", ")));
+    }
+    text += &row("not tried", &swept.outside);
     text += &row("ran on", swept.ended.document["services_title"].as_str().unwrap_or_default());
     text += &row("report", &swept.ended.report.display().to_string());
 

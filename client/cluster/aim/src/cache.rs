@@ -281,7 +281,7 @@ pub async fn carry<'a>(
         subscriptions: Subscriptions::default(),
     };
 
-    let Err(ending) = tap.serve(tls).await;
+    let Err(ending) = if tap.connection.is_away() { Err(Ending::Closed) } else { tap.serve(tls).await };
     if ending == Ending::Closed {
         tokio::time::sleep(CLOSE_AFTER).await;
     }

@@ -77,7 +77,7 @@ impl<'a> Connection<'a> {
             if let Client::Worker(worker) = origin.client {
                 *sweep.look.connects.entry(worker).or_default() += 1;
             }
-            sweep.failovers
+            sweep.failovers[origin.service as usize]
         });
 
         let transaction = Transaction::default();
@@ -113,8 +113,23 @@ impl<'a> Connection<'a> {
         self.taps.in_sweep(|sweep| sweep.run)
     }
 
+    /// True during an outage of its service. The connection was accepted just before that.
+    pub(crate) fn is_away(&self) -> bool {
+        self.taps.is_away(self.origin.service)
+    }
+
     fn has_failed_over(&self) -> bool {
-        self.origin.service == Service::Cache && self.taps.in_sweep(|sweep| sweep.failovers) != self.failovers
+        self.taps.in_sweep(|sweep| sweep.failovers[self.origin.service as usize]) != self.failovers
+    }
+
+    /// Closes all connections of its service, and lets no new one in until the sweep says so.
+    fn begin_outage(&self) {
+        self.taps.in_sweep(|sweep| {
+            sweep.failovers[self.origin.service as usize] += 1;
+            sweep.away = Some(self.origin.service);
+            sweep.look.is_held = true;
+        });
+        self.taps.wake();
     }
 
     /// Ends when the connection is to be closed, after a failover or a refusal. The next run must not meet a refusal.
@@ -178,6 +193,7 @@ impl<'a> Connection<'a> {
         self.pending = Some((request, place.flatten()));
         match failure {
             Some(Failure::RequestLost) => return Err(Ending::Closed),
+            Some(Failure::Outage) => self.begin_outage(),
             Some(Failure::PipelineLost) => link.mute(),
             Some(Failure::Refused) => self.refuses = Some((Instant::now(), self.run())),
             Some(Failure::ReadOnly) => {
@@ -185,7 +201,7 @@ impl<'a> Connection<'a> {
                 self.taps.in_sweep(|sweep| sweep.read_only_up_to = self.taps.connections.get());
             }
             Some(Failure::WriteLost) => self.hold(Failure::WriteLost).await,
-            Some(race @ (Failure::Race | Failure::FailoverRace)) => {
+            Some(race) if race.is_race() => {
                 self.hold(race).await;
                 let has_left = link.client_leaves_within(Duration::ZERO).await;
                 self.pending.iter_mut().for_each(|(request, _)| request.has_timed_out = has_left);

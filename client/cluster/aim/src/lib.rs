@@ -23,7 +23,7 @@ pub use connection::{Connection, Origin};
 pub use link::Ending;
 pub use naming::{Naming, orders_in};
 pub use recorder::{Look, Order, Plan, REQUESTS_MAX, Record, Settings};
-pub use request::{Case, Change, Client, Failure, Kind, Outcome, Request, Service};
+pub use request::{Branch, Case, Change, Client, Failure, Kind, Outcome, Request, Service};
 pub use shape::{cache_key, is_one_step, plain};
 pub use taps::{Aim, Fired, LATE_BY, Taps};
 pub use values::shown_value;

@@ -29,6 +29,10 @@ pub struct Naming {
     do_scripts_vary: bool,
     /// The [habits](Request::habit) of the idle application.
     pub background: BTreeSet<(u32, u8)>,
+    /// The [words](Request::script_words) with which it calls the script of each form. Other words mean work.
+    /// A form is absent if its words are new each time.
+    #[serde(default)]
+    pub idle_words: BTreeMap<u32, BTreeSet<u32>>,
     /// True if each connection must be traced to its process. That takes some milliseconds.
     pub tells_clients_apart: bool,
     /// The stored functions, and the views that call them, in upper case.
@@ -103,6 +107,19 @@ impl Naming {
         let fitting = self.patterns.iter().filter(|it| applies(it)).filter(fits);
         let closest = fitting.max_by_key(|it| it.prefix.len() + it.suffix.len())?;
         (!self.constants.contains(name)).then(|| format!("{}?{}", closest.prefix, closest.suffix))
+    }
+
+    /// True if the idle application sends this request too, perhaps with another answer.
+    pub(crate) fn is_habit(&self, request: &Request) -> bool {
+        let has_form = self.background.range((request.form, 0)..=(request.form, u8::MAX)).next().is_some();
+        has_form && self.idle_words.get(&request.form).is_none_or(|it| it.contains(&request.script_words))
+    }
+
+    /// The key that a write of an earlier run would have now.
+    pub fn present_key(&self, write: &Request) -> u32 {
+        let mut write = write.clone();
+        self.identify(&mut write, None);
+        write.key
     }
 
     /// A key of the cache without its values.
@@ -183,6 +200,17 @@ mod tests {
         let key = |command| named(&Naming::default(), command).key;
         assert_eq!(key("EVAL abc 1 k"), key("EVALSHA A9993E364706816ABA3E25717850C26C9CD0D89D 1 k"));
         assert_ne!(key("EVAL abc 1 k"), key("EVAL abd 1 k"));
+    }
+
+    #[test]
+    fn a_script_that_polls_is_work_with_other_words() {
+        let mut naming = Naming::default();
+        let poll = named(&naming, "EVALSHA 12345678 1 jobs fetch 1700000001 w-1f");
+        naming.background.insert(poll.habit());
+        naming.idle_words.insert(poll.form, [poll.script_words].into());
+
+        assert!(naming.is_habit(&named(&naming, "EVALSHA 12345678 1 jobs fetch 1700000002 w-2e")));
+        assert!(!naming.is_habit(&named(&naming, "EVALSHA 12345678 1 jobs ack 1700000002 w-1f")));
     }
 
     #[test]

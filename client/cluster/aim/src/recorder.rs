@@ -1,7 +1,7 @@
 //! The taps' side of a sweep: its orders, the record of a run, and the choice of the request that fails.
 
 use crate::naming::{Naming, orders_in};
-use crate::request::{Case, Client, Kind, Outcome, Request};
+use crate::request::{Case, Client, Kind, Outcome, Request, Service};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -56,7 +56,7 @@ pub enum Order {
     /// Asks for the record so far.
     Read,
     Learn(Naming),
-    /// Lets the request that is held go on.
+    /// Lets the request that is held go on, or ends an outage.
     Release,
     /// Closes all connections of the cache. One that is held gets its answer first.
     FailOver,
@@ -107,7 +107,10 @@ pub(crate) struct Recorder {
     pub is_losing_write: bool,
     /// The connection whose commit has not landed yet, although its client is gone.
     pub late_commit: Option<u64>,
-    pub failovers: u64,
+    /// How often all connections of SQL, and of the cache, were closed.
+    pub failovers: [u64; 2],
+    /// The service that takes no connection until [`Order::Release`].
+    pub away: Option<Service>,
     /// The SQL connections up to this number refuse writes.
     pub read_only_up_to: u64,
     /// Its times and its number of requests are filled in when it is asked for.
@@ -118,7 +121,7 @@ pub(crate) struct Recorder {
     last_active: Instant,
     /// How often each key has come in this run.
     counts: BTreeMap<u32, u32>,
-    /// The orders of all cases so far.
+    /// The orders of all cases so far, and those that were placed twice.
     faulted: BTreeSet<u64>,
 }
 
@@ -133,7 +136,8 @@ impl Recorder {
             is_racing: false,
             is_losing_write: false,
             late_commit: None,
-            failovers: 0,
+            failovers: [0; 2],
+            away: None,
             read_only_up_to: 0,
             look: Look { closed, ..Look::default() },
             waiting: BTreeMap::new(),
@@ -152,15 +156,21 @@ impl Recorder {
             Order::Read => record = self.record.clone(),
             Order::Learn(naming) => self.naming = naming,
             Order::Release => {
-                (self.look.is_held, self.is_racing, self.last_active) = (false, false, Instant::now())
+                (self.look.is_held, self.is_racing, self.last_active) = (false, false, Instant::now());
+                self.away = None;
             }
-            Order::FailOver => (self.failovers, self.is_losing_write) = (self.failovers + 1, false),
+            Order::FailOver => {
+                self.failovers[Service::Cache as usize] += 1;
+                self.is_losing_write = false;
+            }
             Order::Begin(plan) => {
                 std::mem::swap(&mut record, &mut self.record);
-                self.faulted.extend(plan.orders.iter().filter(|_| plan.case.is_some()));
+                let is_repeat = matches!(plan.orders[..], [first, second] if first == second);
+                self.faulted.extend(plan.orders.iter().filter(|_| plan.case.is_some() || is_repeat));
                 (self.run, self.began, self.plan) = (self.run + 1, Instant::now(), plan);
                 (self.look.is_held, self.is_racing) = (false, false);
                 self.is_losing_write = false;
+                self.away = None;
                 self.counts.clear();
             }
         }
@@ -209,8 +219,7 @@ impl Recorder {
     /// `is_working` is true if an earlier request of its transaction was recorded.
     pub fn arrive(&mut self, request: &mut Request, bytes: &[u8], is_working: bool) -> Option<Place> {
         self.find_order(request, bytes);
-        let is_habit =
-            self.naming.background.range((request.form, 0)..=(request.form, u8::MAX)).next().is_some();
+        let is_habit = self.naming.is_habit(request);
         request.is_poll |=
             is_habit && !is_working && !request.names_order && request.client != Client::Command;
 
@@ -244,6 +253,7 @@ impl Recorder {
         }
 
         request.at = self.began.elapsed();
+        request.was_blocked = request.is_of_second_run && !self.is_racing;
         *self.at(place?)? = request.clone();
         if request.kind != Kind::Setup {
             self.last_active = Instant::now();

@@ -65,10 +65,14 @@ pub enum Failure {
     CommitLate,
     /// The server runs the request, and its node is really killed before the client has the answer. A sweep does not use this.
     KillBeforeReply,
+    /// The request is lost, and its service refuses connections for as long as a failover lasts.
+    Outage,
+    /// A race in which both runs have the same order.
+    DoubleClick,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 16] = [
+    pub const SWEPT: [Failure; 18] = [
         Failure::RequestLost,
         Failure::AnswerLost,
         Failure::Conflict,
@@ -85,10 +89,12 @@ impl Failure {
         Failure::LockTimeout,
         Failure::ReadOnly,
         Failure::CommitLate,
+        Failure::Outage,
+        Failure::DoubleClick,
     ];
 
     pub fn is_race(self) -> bool {
-        matches!(self, Failure::Race | Failure::FailoverRace)
+        matches!(self, Failure::Race | Failure::FailoverRace | Failure::DoubleClick)
     }
 
     pub fn kills_node(self) -> bool {
@@ -131,6 +137,8 @@ impl Failure {
             Failure::LockTimeout => "lock-timeout",
             Failure::CommitLate => "commit-late",
             Failure::KillBeforeReply => "kill-before-reply",
+            Failure::Outage => "outage",
+            Failure::DoubleClick => "double-click",
         }
     }
 }
@@ -188,6 +196,9 @@ pub struct Request {
     pub name: String,
     /// The beginning of its script's SHA-1, or the name of its function.
     pub script: Option<String>,
+    /// A hash of the plain words among its script's arguments. One script may both `fetch` and `ack` a job.
+    #[serde(default)]
+    pub script_words: u32,
     /// The shape of the first write of the transaction that it ends.
     pub subject: Option<String>,
     /// A hash of the whole shape alone. Release 0.2 names its cases by it.
@@ -236,6 +247,9 @@ pub struct Request {
     pub has_follower: bool,
     /// True if the client has not waited for a late answer, or for the end of a race.
     pub has_timed_out: bool,
+    /// True if it is of the second run of a race, and was answered only after the first had gone on.
+    #[serde(default)]
+    pub was_blocked: bool,
     /// The time from the beginning of its run to its answer.
     pub at: Duration,
     /// The failure that it was given.
@@ -269,21 +283,47 @@ impl Request {
     }
 
     pub fn case(&self, failure: Failure) -> Case {
-        Case { failure, key: self.key, nth: self.nth }
+        Case { failure, key: self.key, nth: self.nth, branch: Branch::Usual }
     }
 }
 
-/// One failure of one request of a run. It is written as in `answer-lost:5c1e09af:1`.
+/// The data on which an order begins. An application may take another way on each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Branch {
+    /// The data after the warm-up, and after `--before`.
+    #[default]
+    Usual,
+    /// The data from before the warm-up.
+    First,
+    /// The data that one usual order leaves.
+    Next,
+}
+
+impl Branch {
+    /// The end of a case's name.
+    fn suffix(self) -> &'static str {
+        match self {
+            Branch::Usual => "",
+            Branch::First => ":first",
+            Branch::Next => ":next",
+        }
+    }
+}
+
+/// One failure of one request of a run. It is written as in `answer-lost:5c1e09af:1`, or `race:5c1e09af:1:first`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Case {
     pub failure: Failure,
     pub key: u32,
     pub nth: u32,
+    #[serde(default)]
+    pub branch: Branch,
 }
 
 impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{:08x}:{}", self.failure.word(), self.key, self.nth)
+        write!(f, "{}:{:08x}:{}{}", self.failure.word(), self.key, self.nth, self.branch.suffix())
     }
 }
 
@@ -292,9 +332,13 @@ impl FromStr for Case {
 
     fn from_str(text: &str) -> Result<Case, &'static str> {
         let read = || {
-            let [word, key, nth] = text.trim().split(':').collect::<Vec<_>>()[..] else { return None };
+            let without = |branch: Branch| Some((branch, text.trim().strip_suffix(branch.suffix())?));
+            let (branch, text) =
+                [Branch::First, Branch::Next, Branch::Usual].into_iter().find_map(without)?;
+
+            let [word, key, nth] = text.split(':').collect::<Vec<_>>()[..] else { return None };
             let failure = Failure::SWEPT.into_iter().find(|failure| failure.word() == word)?;
-            Some(Case { failure, key: u32::from_str_radix(key, 16).ok()?, nth: nth.parse().ok()? })
+            Some(Case { failure, key: u32::from_str_radix(key, 16).ok()?, nth: nth.parse().ok()?, branch })
         };
         read().ok_or("a sweep names each case, as in answer-lost:5c1e09af:1")
     }

@@ -14,6 +14,8 @@ use crate::request::{Kind, Request, Service};
 
 /// Longest shape that is kept, in characters.
 const SHAPE_CHARS_MAX: usize = 300;
+/// A query shows its list of columns only if its FROM comes so early.
+const FROM_AT_MAX: usize = 60;
 /// A part of a name or of a key counts as a value if it is so long.
 const RANDOM_CHARS_MIN: usize = 20;
 
@@ -30,7 +32,11 @@ pub fn plain(text: &str, chars_max: usize) -> String {
 }
 
 pub(crate) fn cut(shape: &str) -> String {
-    plain(shape, SHAPE_CHARS_MAX)
+    let is_query = shape.get(..7).is_some_and(|verb| verb.eq_ignore_ascii_case("SELECT "));
+    match is_query.then(|| shape.to_ascii_uppercase().find(" FROM ")).flatten() {
+        Some(from) if from > FROM_AT_MAX => plain(&format!("SELECT …{}", &shape[from..]), SHAPE_CHARS_MAX),
+        _ => plain(shape, SHAPE_CHARS_MAX),
+    }
 }
 
 /// This is FNV-1a. A case keeps its name in later releases.

@@ -391,7 +391,8 @@ pub async fn carry<'a>(
     let link = Link::new(client, node, first.unwrap_or_default());
     let mut tap = Tap { link, connection, session: Session::unknown(), out: Vec::new() };
 
-    let Err(ending) = tap.serve(terms, tls).await;
+    let Err(ending) =
+        if tap.connection.is_away() { Err(Ending::Closed) } else { tap.serve(terms, tls).await };
     if ending == Ending::Closed {
         tap.link.leave_node().await;
     }

@@ -83,6 +83,16 @@ impl Taps {
         self.in_sweep(|sweep| sweep.is_racing && !sweep.settings.races_on_one_node).unwrap_or_default()
     }
 
+    /// True during an outage of this service.
+    pub(crate) fn is_away(&self, service: Service) -> bool {
+        self.in_sweep(|sweep| sweep.away) == Some(Some(service))
+    }
+
+    /// Waits until an outage of this service has begun, or has ended.
+    pub async fn until_away(&self, service: Service, is_away: bool) {
+        self.until(|| self.is_away(service) == is_away).await;
+    }
+
     pub fn tells_clients_apart(&self) -> bool {
         self.in_sweep(|sweep| sweep.naming.tells_clients_apart).unwrap_or_default()
     }

@@ -2,8 +2,8 @@
 
 use crate::Options;
 use crate::check::lines::normal;
-use crate::check::{Area, Column, Difference, FAILS, Mismatch, Store};
-use plait_control::aim::Failure;
+use crate::check::{ALMOST_DONE, Area, Column, Difference, FAILS, Mismatch, Store};
+use plait_control::aim::{Case, Failure};
 use plait_control::fail::{Fail, Res};
 use plait_control::{home, text};
 use std::collections::BTreeSet;
@@ -14,13 +14,37 @@ use std::path::Path;
 pub const ACCEPTED_FILE: &str = "plait-sweep.accepted";
 const HEADING: &str =
     "# Effects that `plait sweep` has found, and that do no harm. Remove a line to review it again.\n";
-const KINDS: [&str; 6] = ["table", "column", "keys", "files", "fault", "server"];
+const KINDS: [&str; 7] = ["table", "column", "keys", "files", "fault", "server", "case"];
+/// A line with this and a cause at its end covers only the cases of that cause.
+const CAUSE: &str = "(cause:";
 
 #[derive(Default)]
 pub(crate) struct Accepted {
     text: String,
     /// The kind and the pattern of each line that begins with `ignore`.
     ignored: Vec<(&'static str, String)>,
+    /// The other ways to read those patterns.
+    spellings: Vec<(&'static str, String)>,
+    /// Each way to read the other lines, with its cause if it has one.
+    effects: Vec<(String, Option<String>)>,
+}
+
+/// The line for an effect with one cause.
+pub(crate) fn with_cause(effect: &str, cause: &str) -> String {
+    if cause.is_empty() { effect.to_owned() } else { format!("{effect} {CAUSE} {cause})") }
+}
+
+/// A line without the words that the sweep prints before an effect.
+fn without_heading(line: &str) -> &str {
+    let is_heading = |(heading, _): &(&str, &str)| heading.trim().eq_ignore_ascii_case("to review");
+    line.split_once(':').filter(is_heading).map_or(line, |(_, rest)| rest).trim()
+}
+
+/// The ways to read a text: as it is, without a comment, and without the full stop of a pasted sentence.
+fn readings(text: &str) -> impl Iterator<Item = &str> {
+    let comments = text.match_indices('#').filter(|(at, _)| text[..*at].ends_with(char::is_whitespace));
+    let ends = comments.map(|(at, _)| at).chain([text.len()]);
+    ends.map(|end| text[..end].trim()).flat_map(|it| [it.strip_suffix('.').unwrap_or(it), it])
 }
 
 fn path(options: &Options) -> &Path {
@@ -59,32 +83,64 @@ pub(crate) fn ignoring(store: &Store) -> String {
 }
 
 impl Accepted {
-    /// `Err` says what is wrong with a line.
-    pub fn parse(text: String) -> Result<Accepted, String> {
-        let mut ignored = Vec::new();
-        for line in text.split(['\r', '\n']).filter(|line| !line.contains(", usually ")) {
-            let words: Vec<&str> = line.split_whitespace().collect();
-            if !words.first().is_some_and(|word| word.eq_ignore_ascii_case("ignore")) {
-                continue;
-            }
+    fn add_ignored(&mut self, line: &str, database: &str) -> Result<(), String> {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let has_name = words.get(2).is_some_and(|it| *it != "#");
+        let kind = KINDS.into_iter().find(|kind| has_name && kind.eq_ignore_ascii_case(words[1]));
+        let kind =
+            kind.ok_or_else(|| format!("`{line}` needs one of {}, and then a name", KINDS.join(", ")))?;
 
-            let kind = KINDS.into_iter().find(|kind| words.len() > 2 && kind.eq_ignore_ascii_case(words[1]));
-            let kind = kind.ok_or_else(|| {
-                format!("`{}` needs one of {}, and then a name", line.trim(), KINDS.join(", "))
-            })?;
-            let pattern = words[2..].join(" ");
-            if kind == "fault" && !Failure::SWEPT.iter().any(|it| matches(&pattern, it.word())) {
-                return Err(format!(
-                    "`{pattern}` is none of {}",
-                    Failure::SWEPT.map(Failure::word).join(", ")
-                ));
-            }
-            ignored.push((kind, pattern));
+        let written = words[2..].join(" ");
+        let pattern = readings(&written).next().unwrap_or_default();
+        if kind == "fault" && !Failure::SWEPT.iter().any(|it| matches(pattern, it.word())) {
+            return Err(format!("`{pattern}` is none of {}", Failure::SWEPT.map(Failure::word).join(", ")));
         }
-        Ok(Accepted { text, ignored })
+        if kind == "case" {
+            for name in pattern.split([' ', ',']).filter(|it| !it.is_empty()) {
+                let case: Case = name.parse().map_err(|why| format!("`{name}` is no case; {why}"))?;
+                self.spellings.push((kind, case.to_string()));
+            }
+            return Ok(());
+        }
+
+        self.ignored.push((kind, pattern.to_owned()));
+        self.spellings.extend(readings(&written).map(|it| (kind, it.to_owned())));
+        if matches!(kind, "table" | "column") {
+            let bare = pattern.replace('`', "");
+            self.spellings.extend(bare.strip_prefix(&format!("{database}.")).map(|it| (kind, it.to_owned())));
+            self.spellings.push((kind, bare));
+        }
+        Ok(())
     }
 
-    pub fn read(options: &Options) -> Res<Accepted> {
+    fn add_effect(&mut self, line: &str) {
+        for reading in readings(line).map(normal) {
+            let split = reading.strip_suffix(')').and_then(|it| it.rsplit_once(CAUSE));
+            self.effects.push(match split {
+                Some((effect, cause)) => (effect.to_owned(), Some(cause.to_owned())),
+                None => (reading, None),
+            });
+        }
+    }
+
+    /// A table may have the name of the application's `database` before it. `Err` says what is wrong with a line.
+    pub fn parse(text: &str, database: &str) -> Result<Accepted, String> {
+        let mut accepted = Accepted { text: text.to_owned(), ..Accepted::default() };
+        for line in text.split(['\r', '\n']).map(without_heading).filter(|it| !it.is_empty()) {
+            let begins_with_ignore =
+                line.split_whitespace().next().is_some_and(|it| it.eq_ignore_ascii_case("ignore"));
+            let is_effect = readings(line).next().is_some_and(|it| it.contains(", usually "));
+
+            if begins_with_ignore && !is_effect {
+                accepted.add_ignored(line, database)?;
+            } else {
+                accepted.add_effect(line);
+            }
+        }
+        Ok(accepted)
+    }
+
+    pub fn read(options: &Options, database: &str) -> Res<Accepted> {
         let path = path(options);
         let unreadable = |why: &str| Fail::usage(format!("can't read {}", path.display()), why);
         let text = match std::fs::read(path) {
@@ -96,7 +152,7 @@ impl Accepted {
             Ok(bytes) => text::decode(&bytes)
                 .map_err(|_| unreadable("it is neither UTF-8 nor UTF-16").next("save it as UTF-8"))?,
         };
-        Accepted::parse(text)
+        Accepted::parse(&text, database)
             .map_err(|why| unreadable(&why).next("correct that line, as in: ignore table audit"))
     }
 
@@ -110,7 +166,7 @@ impl Accepted {
     }
 
     pub fn leaves_out(&self, kind: &str, name: &str) -> bool {
-        self.ignored.iter().any(|(other, pattern)| *other == kind && matches(pattern, name))
+        self.spellings.iter().any(|(other, pattern)| *other == kind && matches(pattern, name))
     }
 
     /// A column takes the members of its JSON with it.
@@ -130,23 +186,34 @@ impl Accepted {
         self.leaves_out("files", &path.to_string_lossy())
     }
 
-    pub fn lines(&self) -> impl Iterator<Item = String> {
-        self.text.split(['\r', '\n']).map(normal)
+    /// The accepted effects that hold for the cases of a cause.
+    pub fn lines(&self, cause: &str) -> Vec<String> {
+        let cause = normal(cause);
+        let holding = self.effects.iter().filter(|(_, own)| own.as_ref().is_none_or(|it| *it == cause));
+        holding.map(|(effect, _)| effect.clone()).collect()
     }
 
     pub fn has(&self, line: &str) -> bool {
-        self.lines().any(|it| it == normal(line) || it == released(line))
+        self.lines("").iter().any(|it| *it == normal(line) || *it == released(line))
     }
 
-    pub fn allows(&self, mismatch: &Mismatch) -> bool {
-        let covered: BTreeSet<usize> = self.lines().flat_map(|line| mismatch.covered_by(&line)).collect();
-        covered.len() == mismatch.differences.len() || self.lines().any(|line| has_amounts(&line, mismatch))
+    pub fn allows(&self, mismatch: &Mismatch, cause: &str) -> bool {
+        let lines = self.lines(cause);
+        let is_covered = |it: &Mismatch| {
+            BTreeSet::from_iter(lines.iter().flat_map(|line| it.covered_by(line))).len()
+                == it.differences.len()
+        };
+
+        is_covered(mismatch)
+            || mismatch.against_usual().as_ref().is_some_and(is_covered)
+            || lines.iter().any(|line| has_amounts(line, mismatch))
     }
 }
 
 /// True for a line that only has amounts, as those of release 0.3, if it names each unusual one. It covers the values in rows whose number it names.
 fn has_amounts(line: &str, mismatch: &Mismatch) -> bool {
-    let rest = if mismatch.lead.starts_with(FAILS) { line.strip_prefix(&normal(FAILS)) } else { Some(line) };
+    let has_failed = mismatch.lead.starts_with(FAILS) || mismatch.lead == ALMOST_DONE;
+    let rest = if has_failed { line.strip_prefix(&normal(FAILS)) } else { Some(line) };
     let Some(rest) = rest.filter(|it| it.contains(",usually")) else { return false };
     let amounts = mismatch.amounts();
     let column =

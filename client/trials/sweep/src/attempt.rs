@@ -3,11 +3,13 @@
 use crate::cases::{Fate, NEEDS_GALERA, Tried};
 use crate::data::Reading;
 use crate::judge::{Damage, Harm};
+use crate::locks::has_met_lock;
 use crate::references::{FOR_NEW, FOR_UNSTEADY};
-use crate::runs::{LOOK_AGAIN, Ran, Runner};
+use crate::runs::{LOOK_AGAIN, Placed, Ran, Runner};
 use crate::shell::Exit;
+use crate::situation::Orders;
 use crate::stage::Fault;
-use plait_control::aim::{Change, Kind, Order, Outcome, Request};
+use plait_control::aim::{Branch, Case, Change, Kind, Order, Outcome, Request};
 use plait_control::fail::Res;
 use plait_control::text;
 use std::time::{Duration, Instant};
@@ -51,23 +53,22 @@ impl Runner<'_> {
         let mut first = None;
 
         loop {
-            let orders = self.new_orders(1);
+            let orders = self.new_orders(Orders::One);
             if prepares || first.is_some() {
-                self.prepare(&orders).await?;
+                self.prepare(Branch::Usual, &orders).await?;
             }
-            let (mut ran, before) = self.perform(&orders, None).await?;
+            let (mut ran, before) = self.perform(Branch::Usual, &orders, None).await?;
             self.observe(&mut ran, &before).await?;
 
             let left = limit.saturating_sub(began.elapsed());
             while ran.lacks_work && self.baseline.works_later && self.wait_on(&mut ran, left).await? {
                 self.observe(&mut ran, &before).await?;
             }
-            let rest = self.close(&ran).await?;
+            self.close(&ran).await?;
 
             // A migration that is done has nothing left to write.
             let needs_work = self.baseline.works_later || !self.baseline.usual.copies.is_empty();
             if ran.successes() > 0 && !(ran.lacks_work && needs_work) {
-                self.strays.note(&[&ran.requests[..], &rest].concat());
                 streak += 1;
                 let success = first.take().unwrap_or_else(|| (ran, self.gauge.now.clone()));
                 if is_server && streak < (failures * STREAK_PER_FAILURE).clamp(STREAK_MIN, STREAK_MAX) {
@@ -112,7 +113,7 @@ impl Runner<'_> {
 
     /// True if the trace ties a lasting failure to the case. Otherwise the sweep may just have used up the stock.
     fn is_cause(&self, case: &Ran, later: &Ran) -> bool {
-        let counted = || self.baseline.usual.counted(&case.requests);
+        let counted = || self.baseline.usual_in(case.situation()).counted(&case.requests);
         let was_taken =
             |release: &Request| counted().any(|(it, found, _)| found > 0 && it.targets == release.targets);
         let has_left_lock = counted().any(|(it, found, usual)| found < usual && was_taken(it));
@@ -124,7 +125,7 @@ impl Runner<'_> {
 
     /// True if two runs are like a reference of two orders in a row.
     fn is_pair(&self, case: &Ran, next: &Ran) -> bool {
-        let is_next = case.orders[0].number + 1 == next.orders[0].number;
+        let is_next = case.orders.len() == 1 && case.orders[0].number + 1 == next.orders[0].number;
         is_next && !next.is_disturbed() && self.baseline.is_repeatable && self.options.before.is_none()
     }
 
@@ -179,6 +180,7 @@ impl Runner<'_> {
             };
             if began.elapsed() >= self.options.wait_limit {
                 self.proved.insert(Damage::Stuck);
+                self.note_time_out(true);
             }
 
             let is_alive = self.revive().await?;
@@ -240,7 +242,7 @@ impl Runner<'_> {
             return (Fate::NotReached, why);
         }
 
-        if self.shares_locks && first.has_rival_lock() {
+        if self.shares_locks && has_met_lock(first, self.baseline.requests_of(first.branch)) {
             return (Fate::NeedsGalera, NEEDS_GALERA.to_owned());
         }
 
@@ -250,31 +252,57 @@ impl Runner<'_> {
             return (Fate::Differs, mismatch.line(!self.options.no_values));
         }
 
-        let usual = &self.baseline.usual;
-        let is_all_stored = |order: &crate::runs::Placed| match usual.copies.is_empty() {
-            true => {
-                first.orders.len() == 1
-                    && !usual.writes.is_empty()
-                    && usual.counted(&first.requests).all(|(_, found, usual)| found >= usual)
-            }
-            false => usual.has_stored(&order.copies),
-        };
-        if first.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order)) {
+        if self.is_stored_unconfirmed(first) {
             return (Fate::Unconfirmed, "the command failed, and its order is stored".to_owned());
         }
         (Fate::Sound, String::new())
     }
 
+    /// True if the command has failed, although its order is stored.
+    pub fn is_stored_unconfirmed(&self, ran: &Ran) -> bool {
+        let usual = self.baseline.usual_in(ran.situation());
+        let is_all_stored = |order: &Placed| match usual.copies.is_empty() {
+            true => {
+                ran.orders.len() == 1
+                    && !usual.writes.is_empty()
+                    && usual.counted(&ran.requests).all(|(_, found, usual)| found >= usual)
+            }
+            false => usual.has_stored(&order.copies),
+        };
+
+        // One answer is enough for a buyer who has clicked twice.
+        let is_told = ran.situation().orders == Orders::Repeated && ran.successes() > 0;
+        !is_told && ran.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order))
+    }
+
+    /// Restarts the workers if this run has spoilt all later ones. Returns false if they stay spoilt, and are of no use as references.
+    async fn renew(&mut self, ran: &Ran) -> Res<bool> {
+        let differs = |effect| self.mismatch(effect).is_some();
+        let spoils_next = !differs(&ran.effect) && ran.with_next.as_ref().is_some_and(differs);
+        let has_workers = !self.stage.workers.is_empty();
+        let is_news_of_server = has_workers
+            && !self.baseline.has_queue
+            && !self.new_clauses(std::slice::from_ref(ran)).is_empty();
+
+        let is_suspect = is_news_of_server || spoils_next && self.has_company().await?;
+        if self.has_rules() || !is_suspect || !self.is_spoilt().await? {
+            return Ok(true);
+        }
+        Ok(has_workers && self.revive().await?)
+    }
+
     /// Gives a case its runs and its fate. Returns false if the application no longer works.
     pub async fn try_case(&mut self, tried: &mut Tried) -> Res<bool> {
         self.stage.ledger.note("aim", &tried.case.to_string());
-        let (earlier, rest) =
-            self.baseline.requests.split_at(tried.request.expect("only such cases are tried"));
-        let may_block = earlier.iter().any(|request| request.may_conflict || request.kind == Kind::Lock);
+        let request = self.baseline.request(tried.request.expect("only such cases are tried"));
+        let branch = tried.case.branch;
+        let mut earlier =
+            self.baseline.requests_of(branch).iter().take_while(|it| !std::ptr::eq(*it, request));
+        let may_block = earlier.any(|it| it.may_conflict || it.kind == Kind::Lock);
         let mut fault = Fault {
-            case: rest[0].case(tried.case.failure),
-            client: rest[0].client,
-            is_at_poll: rest[0].is_poll,
+            case: Case { branch, ..request.case(tried.case.failure) },
+            client: request.client,
+            is_at_poll: request.is_poll,
             may_block,
             sequel: None,
         };
@@ -302,12 +330,18 @@ impl Runner<'_> {
 
         let goes_on = is_alive && !tried.runs[0].is_deferred;
         let is_new = !self.has_rules() && !self.new_clauses(&tried.runs).is_empty();
-        if goes_on && is_new {
+        if goes_on && self.renew(&tried.runs[0]).await? && is_new {
             self.corroborate(tried, FOR_NEW).await?;
         }
 
+        // A student's program is wrong if it has once spoilt the data, whatever a second run would do.
+        let is_of_data =
+            |harm: &Harm| matches!(harm.damage, Damage::Lost | Damage::Doubled | Damage::Broken(_));
+        let is_proved = self.options.rubric.is_some() && tried.runs[0].harm.as_ref().is_some_and(is_of_data);
+
         let fate = self.fate(&tried.runs).0;
         if goes_on
+            && !is_proved
             && (fate == Fate::Harmful || fate == Fate::Differs && is_new)
             && let Ok(again) = self.reach(fault).await?
         {
@@ -316,7 +350,11 @@ impl Runner<'_> {
 
             let [first, second] = [&tried.runs[..1], &tried.runs[1..]].map(|run| self.new_clauses(run));
             self.confirmed.extend(&first & &second);
-            if is_alive && is_new && !self.new_clauses(&tried.runs).is_empty() {
+            if is_alive
+                && self.renew(&tried.runs[1]).await?
+                && is_new
+                && !self.new_clauses(&tried.runs).is_empty()
+            {
                 self.corroborate(tried, FOR_UNSTEADY).await?;
             }
         }

@@ -1,5 +1,7 @@
 //! Runs the command without a fault until its caches are warm, and keeps what it then sends and changes.
 
+use crate::account::has_effect;
+use crate::branches::Path;
 use crate::check::{Area, Store};
 use crate::data::reset::{Start, Triggers};
 use crate::data::{Copies, Reading};
@@ -7,21 +9,23 @@ use crate::idle::never_rests;
 use crate::judge::{Damage, Harm};
 use crate::runs::{Ran, Runner};
 use crate::shell::Exit;
+use crate::situation::{Orders, Situation};
 use crate::stage::QUIET;
-use crate::strays::has_effect;
 use crate::trace::{Usual, code};
-use plait_control::aim::{Change, Client, Kind, Outcome, REQUESTS_MAX, Request, Service};
+use crate::workers::Worker;
+use plait_control::aim::{Branch, Change, Client, Kind, Outcome, REQUESTS_MAX, Request, Service};
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::text;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 /// So many runs in a row must send the same requests. The first run of a sweep is never among them.
-const RUNS_ALIKE: usize = 3;
+pub(crate) const RUNS_ALIKE: usize = 3;
 const RUNS_MAX: usize = 9;
 /// The first references of two orders in a row.
-const PAIRS: usize = 2;
+pub(crate) const PAIRS: usize = 2;
 const EXCUSES_MAX: usize = 32;
 /// A command can be repeated without `--before` if that works so often. A case may use up as much as two runs.
 const REPEATS: usize = 3;
@@ -38,6 +42,10 @@ pub(crate) struct Baseline {
     /// The key and the occurrence of those that each run has sent.
     steady: BTreeSet<(u32, u32)>,
     pub usual: Usual,
+    /// The other branches on which the application writes something else.
+    pub branches: BTreeMap<Branch, Path>,
+    /// What the same order leaves if it comes twice in a row, once a case has needed that. `Err` says why it is of no use.
+    pub repeated: Option<Result<Usual, &'static str>>,
     /// The keys that each order changes, and that expire.
     pub expiring: BTreeSet<Store>,
     /// The time of the command, and that to the end of all its work.
@@ -58,10 +66,8 @@ pub(crate) struct Baseline {
     pub settle_works: bool,
     /// True if the command works again without `--before`.
     pub is_repeatable: bool,
-    /// The number of connections that have taken a lock in the last runs.
-    pub lockers: usize,
-    /// The number of writes that only the first runs have sent.
-    pub warming_writes: usize,
+    /// The keys of the requests that the first run has sent.
+    pub first_keys: BTreeSet<u32>,
     /// What these runs have shown that the sweep can't see.
     pub doubts: Vec<String>,
 }
@@ -100,6 +106,33 @@ impl Baseline {
     /// True if each run has sent this request.
     pub fn is_steady(&self, request: &Request) -> bool {
         self.steady.contains(&(request.key, request.nth))
+    }
+
+    /// The requests of all branches, the usual ones first. A case names its request by the place in this list.
+    pub fn recorded(&self) -> impl Iterator<Item = &Request> {
+        self.requests.iter().chain(self.branches.values().flat_map(|path| &path.requests))
+    }
+
+    pub fn request(&self, at: usize) -> &Request {
+        self.recorded().nth(at).expect("a case has got its place from the same list")
+    }
+
+    pub fn requests_of(&self, branch: Branch) -> &[Request] {
+        self.branches.get(&branch).map_or(&self.requests, |path| &path.requests)
+    }
+
+    pub fn usual_in(&self, situation: Situation) -> &Usual {
+        match (&self.repeated, self.branches.get(&situation.branch)) {
+            (Some(Ok(usual)), _) if situation.orders == Orders::Repeated => usual,
+            (_, Some(path)) => &path.usual,
+            _ => &self.usual,
+        }
+    }
+
+    /// The keys of the requests that get cases.
+    pub fn keys_with_cases(&self) -> BTreeSet<u32> {
+        let of_branches = self.branches.values().flat_map(|path| &path.requests);
+        self.steady.iter().map(|(key, _)| *key).chain(of_branches.map(|it| it.key)).collect()
     }
 
     /// True if `--settle` has sent this request.
@@ -156,8 +189,8 @@ impl Runner<'_> {
         let is_first = last.is_none();
         // The doors do not show when a client that passes them by has finished.
         let is_blind = last.is_some_and(|last| !last.ran.bypassed.is_empty());
-        let orders = self.new_orders(1);
-        self.prepare(&orders).await?;
+        let orders = self.new_orders(Orders::One);
+        self.prepare(Branch::Usual, &orders).await?;
         if let Some(broken) = self.broken(orders[0]).await? {
             return Err(Fail::state("a check fails before any order", broken.clause)
                 .next("correct it, or prepare the data with --before"));
@@ -168,7 +201,7 @@ impl Runner<'_> {
         self.naming.functions = self.gauge.sql.functions().await?;
         self.teach().await?;
 
-        let (mut ran, before) = self.perform(&orders, None).await?;
+        let (mut ran, before) = self.perform(Branch::Usual, &orders, None).await?;
         if ran.successes() > 0 && (is_first || is_blind || self.baseline.works_later) {
             // If each run were watched for long, a slow heartbeat would seem to be a part of all.
             let expected = last.map(work).filter(|it| !it.is_empty());
@@ -208,6 +241,7 @@ impl Runner<'_> {
         // Each connection of a pool that the sweep has closed may fail one run.
         let mut excuses = self.stage.proxy.look().await?.closed.min(EXCUSES_MAX);
         let mut samples: Vec<Sample> = Vec::new();
+        let untouched = self.gauge.now.clone();
         loop {
             step.now(&format!("run {}", samples.len() + 1));
             let sample = self.sample(samples.last()).await?;
@@ -216,8 +250,10 @@ impl Runner<'_> {
                 continue;
             }
             check(self.ctx, &sample.ran)?;
-            if let Some(triggers) = triggers.take() {
+            if let Some(triggers) = triggers.take().map(Rc::new) {
                 self.gauge.check_complete()?;
+                let first = Start { data: untouched.clone(), triggers: triggers.clone() };
+                self.first_start = untouched.has_tables_of(&sample.after).then_some(first);
                 self.start = Some(Start { data: sample.after.clone(), triggers });
             }
             samples.push(sample);
@@ -231,36 +267,21 @@ impl Runner<'_> {
     }
 
     /// Keeps the requests that each of these runs has sent. Their other writes get no case.
-    fn learn_requests(&mut self, runs: &[&Ran], earlier: &[Sample]) {
+    fn learn_requests(&mut self, runs: &[&Ran]) {
         let (baseline, last) = (&mut self.baseline, runs[runs.len() - 1]);
         let all = || runs.iter().flat_map(|ran| &ran.requests);
         baseline.steady =
             runs.iter().fold(names(&last.requests), |steady, ran| &steady & &names(&ran.requests));
-
-        let locking = all().filter(|it| matches!(it.kind, Kind::Lock | Kind::LockingRead));
-        baseline.lockers = BTreeSet::from_iter(locking.map(|it| it.connection)).len();
 
         let followed = names(all().filter(|it| it.has_follower));
         baseline.requests = last.requests.clone();
         baseline.requests.retain(|it| it.outcome != Outcome::Error("NOSCRIPT".to_owned()));
         baseline.requests.iter_mut().for_each(|it| it.has_follower = followed.contains(&(it.key, it.nth)));
 
-        self.strays.allow(all().filter(|it| baseline.is_steady(it)));
-        for write in all().filter(|it| has_effect(it) && !baseline.is_steady(it)) {
-            let is_further_poll =
-                (write.is_poll || write.yields == 0) && baseline.steady.contains(&(write.key, 1));
-            if !is_further_poll {
-                self.strays.add(write);
-            }
-        }
-
-        let is_warming = |write: &&Request| {
-            has_effect(write)
-                && all()
-                    .all(|it| it.verb != write.verb || it.key != write.key && write.service == Service::Sql)
-        };
-        baseline.warming_writes =
-            names(earlier.iter().flat_map(|it| &it.ran.requests).filter(is_warming)).len();
+        let is_further_poll =
+            |it: &Request| (it.is_poll || it.yields == 0) && baseline.steady.contains(&(it.key, 1));
+        let unsteady = all().filter(|it| has_effect(it) && !baseline.is_steady(it) && !is_further_poll(it));
+        self.account.unsteady.extend(unsteady.map(|write| write.key));
     }
 
     fn learn_times(&mut self, runs: &[&Ran]) {
@@ -285,10 +306,10 @@ impl Runner<'_> {
         baseline.short_wait = SHORT_WAIT_MIN + 2 * baseline.span.max(pause);
     }
 
-    /// `of_start` has the stores that the workers have written at their start.
+    /// `of_start` has the stores that the workers have written at their start, or keep their books in.
     fn learn_effect(&mut self, samples: &[Sample], of_start: BTreeSet<Store>) {
         let runs: Vec<&Ran> = samples.iter().map(|sample| &sample.ran).collect();
-        self.baseline.usual = Usual::of(&runs, |store| !store.name.is_empty() && self.ignores(&store.rows()));
+        self.baseline.usual = self.usual_of(&runs);
         // With `--orders`, the runs' own copies name no store.
         let copies = runs.iter().filter_map(|ran| self.gauge.copies.get(&ran.orders[0].number));
         self.baseline.usual.named.extend(copies.flat_map(Copies::keys).cloned());
@@ -311,7 +332,7 @@ impl Runner<'_> {
             doubts.push(format!("no request of the command came through the proxies; {advice}"));
         } else if !baseline.requests.iter().any(|request| request.commits && baseline.is_steady(request)) {
             doubts.push(format!("no write that each run sends came through the proxies; {advice}, or reset its data with --before"));
-        } else if baseline.usual.writes.is_empty() && !self.has_rules() {
+        } else if self.checker.stores().next().is_none() && !self.has_rules() {
             doubts.push(
                 "a run changes no data, so no harm could show; reset its data with --before, or give a check"
                     .to_owned(),
@@ -374,55 +395,59 @@ impl Runner<'_> {
     }
 
     /// Runs the command in a way that the baseline does not.
-    pub async fn experiment(&mut self, orders: &[u64]) -> Res<Ran> {
-        let (mut ran, before) = self.perform(orders, None).await?;
+    pub async fn experiment(&mut self, branch: Branch, orders: &[u64]) -> Res<Ran> {
+        let (mut ran, before) = self.perform(branch, orders, None).await?;
         ran.is_quiet = self.stage.await_quiet(self.baseline.quiet_after_fault).await?;
+        ran.requests = self.stage.proxy.read().await?.requests;
         self.judge(&mut ran, &before).await?;
-        if !self.options.prepares() {
-            self.strays.note(&ran.requests);
-        }
-        self.close(&ran).await.map(|_| ran)
+        self.close(&ran).await.map(|()| ran)
     }
 
-    async fn can_repeat(&mut self) -> Res<bool> {
-        let mut runs = Vec::new();
+    /// Sees whether the command works again without `--reset` and `--before`. Returns the first such run.
+    async fn repeat_unprepared(&mut self) -> Res<Ran> {
+        let mut first = None;
         for _ in 0..REPEATS {
-            let orders = self.new_orders(1);
-            let ran = self.experiment(&orders).await?;
+            let orders = self.new_orders(Orders::One);
+            let ran = self.experiment(Branch::Usual, &orders).await?;
+
             // A migration that is done has nothing left to write.
             let may_do_nothing =
                 self.baseline.usual.copies.is_empty() && !self.baseline.works_later && !self.has_rules();
-            if ran.successes() == 0
-                || (ran.harm.is_some() || ran.lacks_work && self.baseline.works_later) && !may_do_nothing
-            {
-                // The data may be right only if `--before` has run as often as the command.
-                return self.prepare(&orders).await.map(|()| false);
-            }
-            runs.push(ran.requests);
-        }
+            let is_wrong = ran.harm.is_some() || ran.lacks_work && self.baseline.works_later;
+            self.baseline.is_repeatable = ran.successes() > 0 && (may_do_nothing || !is_wrong);
+            first.get_or_insert(ran);
 
-        // Without `--before` the command may take another path, which is not the one under test.
-        self.strays.allow(
-            runs[0].iter().filter(|it| runs.iter().all(|run| run.iter().any(|other| other.key == it.key))),
-        );
-        runs.iter().for_each(|run| self.strays.note(run));
-        Ok(true)
+            if !self.baseline.is_repeatable {
+                // The data may be right only if `--before` has run as often as the command.
+                self.prepare(Branch::Usual, &orders).await?;
+                break;
+            }
+        }
+        Ok(first.expect("there was a run"))
+    }
+
+    /// Starts the workers, and watches them idle. If that fails, they get a second chance with the tables that `--before` makes.
+    async fn start_workers(&mut self) -> Res<BTreeSet<Store>> {
+        let first = match self.watch_idle().await {
+            Err(fail) if !self.stage.workers.is_empty() && self.options.before.is_some() => fail,
+            watched => return watched,
+        };
+
+        self.stage.workers.iter().for_each(Worker::stop);
+        let orders = self.new_orders(Orders::One);
+        self.prepare(Branch::Usual, &orders).await.map_err(|_| first)?;
+        self.stage.shell.end_leftovers();
+        self.stage.proxy.take().await?;
+        self.watch_idle().await
     }
 
     /// With `triggers`, the data is reset before each run after the first.
     pub async fn record(&mut self, step: &Step<'_>, triggers: Option<Triggers>) -> Res<()> {
         self.naming.tells_clients_apart = !self.stage.workers.is_empty() || self.options.settle.is_some();
-        if !self.stage.workers.is_empty() {
-            // A worker may need the tables that `--before` makes.
-            let orders = self.new_orders(1);
-            self.prepare(&orders).await?;
-            self.stage.shell.end_leftovers();
-            self.stage.proxy.take().await?;
-        }
         self.naming.functions = self.gauge.sql.functions().await?;
         self.teach().await?;
         step.now("watching the idle application");
-        let of_start = self.watch_idle().await?;
+        let of_start = self.start_workers().await?;
         self.baseline.works_later = !self.naming.background.is_empty();
         self.naming.tells_clients_apart |= self.baseline.works_later;
         if self.subject.orders.is_some() {
@@ -430,24 +455,30 @@ impl Runner<'_> {
         }
 
         let samples = self.samples(step, triggers).await?;
-        let (earlier, last) = samples.split_at(samples.len() - RUNS_ALIKE);
+        let last = &samples[samples.len() - RUNS_ALIKE..];
         let runs: Vec<&Ran> = last.iter().map(|sample| &sample.ran).collect();
-        self.learn_requests(&runs, earlier);
+        self.learn_requests(&runs);
         self.learn_times(&runs);
         self.learn_effect(last, of_start);
         self.find_blind_spots(&runs).await?;
 
-        self.baseline.is_repeatable = !self.options.prepares() || self.can_repeat().await?;
+        self.baseline.is_repeatable = true;
+        let next = if self.options.prepares() { Some(self.repeat_unprepared().await?) } else { None };
         if !self.has_rules() {
+            let two = Situation::USUAL.with(Orders::Two);
             for _ in 0..PAIRS {
-                self.take_reference(2).await?;
+                self.take_reference(two).await?;
             }
-            if self.checker.references(2) == 0 {
+            if self.checker.references(two) == 0 {
                 self.baseline.doubts.push(
                     "no race is checked, because two orders in a row have failed; use --reset".to_owned(),
                 );
             }
         }
+
+        let first = &samples[0].ran;
+        self.baseline.first_keys = first.requests.iter().map(|it| it.key).collect();
+        self.learn_branches(first, next.as_ref()).await?;
         step.gives(&text::counted(self.baseline.requests.len() as u64, "request"));
         Ok(())
     }

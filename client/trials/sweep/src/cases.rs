@@ -3,16 +3,17 @@
 use crate::Options;
 use crate::accepted::Accepted;
 use crate::baseline::Baseline;
-use crate::runs::Ran;
-use plait_control::aim::{Case, Change, Client, Failure, Kind, Request, Service};
+use crate::runs::{Ran, Runner};
+use plait_control::aim::{Branch, Case, Change, Client, Failure, Kind, Request, Service};
 use serde::Serialize;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// In a run with more requests than this, reads that follow reads are left out.
 const SHORT_RUN_MAX: usize = 50;
+pub(crate) const IS_KNOWN: &str = "the accepted file has it as a known finding";
 pub(crate) const NEEDS_GALERA: &str =
-    "it depends on a lock, which Galera has on one node only; use --real sql";
+    "the second order has met a lock, which Galera has on one node only; use --real sql";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -27,7 +28,7 @@ pub(crate) enum Fate {
     NotReached,
     /// It can hardly differ from another case, or was not asked for.
     LeftOut,
-    /// It is a race that depends on locks, which Plait's SQL has on all nodes.
+    /// It is a race that has met a lock, which Plait's SQL has on all nodes.
     NeedsGalera,
     /// It is to be tried. It stays so if the time is up first.
     OutOfTime,
@@ -69,57 +70,51 @@ fn changes(request: &Request) -> bool {
     request.commits || request.kind >= Kind::Write
 }
 
-/// What the choice of cases depends on, besides the requests.
-pub(crate) struct Choice<'a> {
-    pub baseline: &'a Baseline,
-    pub options: &'a Options,
-    pub accepted: &'a Accepted,
+/// Chooses the cases of one branch.
+struct Choice<'a> {
+    branch: Branch,
+    requests: &'a [Request],
+    baseline: &'a Baseline,
+    options: &'a Options,
+    accepted: &'a Accepted,
     /// True if a check or the effect can show the harm of a race.
-    pub judges_races: bool,
-    /// True if the SQL service is too good for races that depend on locks.
-    pub shares_locks: bool,
+    judges_races: bool,
 }
 
 impl Choice<'_> {
+    /// Another branch keeps only the requests that each of its runs has sent.
+    fn is_steady(&self, request: &Request) -> bool {
+        self.branch != Branch::Usual || self.baseline.is_steady(request)
+    }
+
     /// The last earlier request that is about data.
     fn before(&self, at: usize) -> Option<&Request> {
-        self.baseline.requests[..at].iter().rfind(|request| is_about_data(request))
+        self.requests[..at].iter().rfind(|request| is_about_data(request))
     }
 
     /// True if the client has sent this request without waiting for the answer before it.
     fn is_follower(&self, at: usize) -> bool {
-        let requests = &self.baseline.requests;
+        let requests = self.requests;
         let earlier = requests[..at].iter().rfind(|it| it.connection == requests[at].connection);
-        earlier.is_some_and(|it| it.has_follower && self.baseline.is_steady(it))
+        earlier.is_some_and(|it| it.has_follower && self.is_steady(it))
     }
 
     /// True if this request begins a pipeline, of which a later one commits.
     fn begins_pipeline(&self, at: usize) -> bool {
-        let requests = &self.baseline.requests;
+        let requests = self.requests;
         let own = || requests[at..].iter().filter(|it| it.connection == requests[at].connection);
         !self.is_follower(at)
             && own().zip(own().skip(1)).take_while(|(it, _)| it.has_follower).any(|(_, next)| next.commits)
     }
 
-    /// True if this request is a read while its client has uncommitted rows, on any connection.
-    fn reads_in_transaction(&self, at: usize) -> bool {
-        let request = &self.baseline.requests[at];
-        let earlier = self.baseline.requests[..at].iter().filter(|it| it.client == request.client);
-        let last: BTreeMap<u64, &Request> = earlier.map(|it| (it.connection, it)).collect();
-
-        let is_open = |it: &&Request| {
-            it.may_conflict && !it.commits && !it.ends_transaction && it.kind != Kind::Rollback
-        };
-        matches!(request.kind, Kind::Read | Kind::LockingRead) && last.values().any(is_open)
-    }
-
     /// True if production can give this failure to a request, and the user wants it.
     fn is_possible(&self, failure: Failure, at: usize) -> bool {
-        let (requests, options) = (&self.baseline.requests, self.options);
+        let (requests, options) = (self.requests, self.options);
         let request = &requests[at];
         let commits_to = |it: &Request, service| it.commits && it.service == service;
         let commits_rows = request.may_commit && commits_to(request, Service::Sql);
         let may_race = self.judges_races
+            && self.branch != Branch::Next
             && self.before(at).is_some()
             && !request.is_poll
             && !self.baseline.is_of_settle(request);
@@ -136,10 +131,12 @@ impl Choice<'_> {
             Failure::ReadOnly => request.needs_writable(),
             Failure::LockTimeout => request.may_wait_for_lock(),
             Failure::Race => may_race,
+            Failure::DoubleClick => may_race && self.branch == Branch::Usual,
+            Failure::Outage => !request.is_poll,
             Failure::PipelineLost => self.begins_pipeline(at),
             Failure::AmbiguousCommit | Failure::AmbiguousRollback => commits_rows,
             Failure::CommitLate => options.late_commits && commits_rows,
-            Failure::AnswerLate => request.commits || self.reads_in_transaction(at),
+            Failure::AnswerLate => request.commits || matches!(request.kind, Kind::Read | Kind::LockingRead),
             Failure::Crash => request.commits && matches!(request.client, Client::Worker(_)),
             Failure::StaleRead => {
                 options.stale_reads
@@ -160,16 +157,23 @@ impl Choice<'_> {
 
     /// The reason why a possible case is not worth a run.
     fn needless(&self, failure: Failure, at: usize, is_long: bool) -> Option<&'static str> {
-        let request = &self.baseline.requests[at];
+        let request = &self.requests[at];
         let follows_change = self.before(at).is_none_or(changes);
         let is_queued =
             request.service == Service::Cache && request.kind == Kind::Write && !request.may_commit;
         let has_written = || {
-            self.baseline.requests[..at]
-                .iter()
-                .any(|it| it.connection == request.connection && it.needs_writable())
+            self.requests[..at].iter().any(|it| it.connection == request.connection && it.needs_writable())
         };
-        if self.accepted.leaves_out("fault", failure.word()) {
+        let is_first_of_service =
+            || self.requests[..at].iter().all(|it| it.service != request.service || !is_about_data(it));
+
+        // A line for a fault also covers the fault that only adds to it.
+        let simpler = match failure {
+            Failure::Outage => Failure::RequestLost,
+            Failure::DoubleClick => Failure::Race,
+            _ => failure,
+        };
+        if [failure, simpler].iter().any(|it| self.accepted.leaves_out("fault", it.word())) {
             Some("the file of accepted effects leaves this fault out")
         } else if failure == Failure::PipelineLost {
             None
@@ -179,6 +183,10 @@ impl Choice<'_> {
             Some("it only sets its connection up")
         } else if failure == Failure::AnswerLost && !request.commits {
             Some("it commits nothing, so this is the same as a lost request")
+        } else if failure == Failure::Outage && !request.commits && !is_first_of_service() {
+            Some("an outage is tried at the first request and at the commits")
+        } else if failure == Failure::DoubleClick && !changes(request) {
+            Some("the next write has the same case")
         } else if is_queued && failure != Failure::Refused {
             Some("it only waits for EXEC, which has the same case")
         } else if is_long && failure.is_race() && (follows_change || !changes(request)) {
@@ -190,60 +198,132 @@ impl Choice<'_> {
         }
     }
 
-    /// True if only one connection ever locks, that of the only worker. Its races are tried, to see if a rival comes.
-    fn has_one_locker(&self) -> bool {
-        self.options.workers.len() == 1 && self.baseline.has_queue && self.baseline.lockers == 1
+    /// True if this request is one of those at which another branch gets cases: one of its own writes, the commit before
+    /// such a write, or the commit of it. An assignment gets cases at all.
+    fn is_own(&self, at: usize) -> bool {
+        let Some(path) = self.baseline.branches.get(&self.branch).filter(|_| self.options.rubric.is_none())
+        else {
+            return true;
+        };
+        let is_own_write = |it: &Request| path.own_writes.contains(&it.key) && it.nth == 1;
+
+        let request = &self.requests[at];
+        let mut earlier = self.requests[..at].iter().rev().filter(|it| it.connection == request.connection);
+        let commits_one = earlier.by_ref().take_while(|it| !it.commits).any(is_own_write);
+        let precedes_one = self.requests[at + 1..].iter().find(|it| changes(it)).is_some_and(is_own_write);
+        is_own_write(request) || request.commits && (commits_one || precedes_one)
     }
 
-    fn first_fate(&self, failure: Failure, at: usize, is_named: bool, is_long: bool) -> (Fate, &'static str) {
-        let request = &self.baseline.requests[at];
-        match self.needless(failure, at, is_long).filter(|_| !is_named && !self.options.all) {
+    fn first_fate(&self, case: Case, at: usize, is_named: bool, is_long: bool) -> (Fate, &'static str) {
+        match self.needless(case.failure, at, is_long).filter(|_| !is_named && !self.options.all) {
             _ if !is_named && !self.options.cases.is_empty() => (Fate::LeftOut, "--case does not name it"),
-            _ if !is_named && !self.baseline.is_steady(request) => {
+            _ if !is_named && !self.is_steady(&self.requests[at]) => {
                 (Fate::LeftOut, "not each run sends its request")
             }
-            Some(why) => (Fate::LeftOut, why),
-            None if failure.is_race()
-                && request.holds_lock
-                && self.shares_locks
-                && !self.has_one_locker() =>
-            {
-                (Fate::NeedsGalera, NEEDS_GALERA)
+            _ if !is_named && self.accepted.leaves_out("case", &case.to_string()) => {
+                (Fate::LeftOut, IS_KNOWN)
             }
+            Some(why) => (Fate::LeftOut, why),
             None => (Fate::OutOfTime, "the time limit came first"),
         }
     }
 
-    /// All possible cases. Those of writes and commits come first, and races last.
-    pub fn cases(&self) -> Vec<Tried> {
-        let requests = &self.baseline.requests;
-        let is_long = requests.iter().filter(|request| is_about_data(request)).count() > SHORT_RUN_MAX;
+    /// All possible cases. `first` is the place of the branch's first request among all that are recorded.
+    fn cases(&self, first: usize) -> Vec<Tried> {
+        let is_long = self.requests.iter().filter(|request| is_about_data(request)).count() > SHORT_RUN_MAX;
         let (mut cases, mut text_counts) = (Vec::new(), BTreeMap::new());
+        let branch = self.branch;
 
-        for (at, request) in requests.iter().enumerate() {
+        for (at, request) in self.requests.iter().enumerate() {
             let nth = *text_counts.entry(request.text_key).and_modify(|count| *count += 1).or_insert(1);
-            for failure in Failure::SWEPT.into_iter().filter(|failure| self.is_possible(*failure, at)) {
-                let released = Some(Case { failure, key: request.text_key, nth })
+            for failure in
+                Failure::SWEPT.into_iter().filter(|it| self.is_own(at) && self.is_possible(*it, at))
+            {
+                let case = Case { branch, ..request.case(failure) };
+                let released = Some(Case { key: request.text_key, nth, ..case })
                     .filter(|_| self.options.workers.is_empty());
-                let named = released
-                    .into_iter()
-                    .chain([request.case(failure)])
-                    .find(|case| self.options.cases.contains(case));
-                let fate = self.first_fate(failure, at, named.is_some(), is_long);
-                cases.push(Tried::new(named.unwrap_or(request.case(failure)), Some(at), fate));
-            }
-        }
+                let named = released.into_iter().chain([case]).find(|case| self.options.cases.contains(case));
 
-        cases.sort_by_key(|tried| {
-            let request = &requests[tried.request.expect("each has one so far")];
-            (tried.case.failure.is_race(), !request.commits, !changes(request))
-        });
-        let why = "the command no longer sends its request, or that can't have this failure";
-        for case in &self.options.cases {
-            if cases.iter().all(|it| it.case != *case) {
-                cases.push(Tried::new(*case, None, (Fate::NotReached, why)));
+                let fate = self.first_fate(case, at, named.is_some(), is_long);
+                cases.push(Tried::new(named.unwrap_or(case), Some(first + at), fate));
             }
         }
         cases
+    }
+}
+
+/// All possible cases. Those of writes and commits come first, and races last.
+pub(crate) fn choose(runner: &Runner<'_>) -> Vec<Tried> {
+    let (baseline, options) = (&runner.baseline, runner.options);
+    let mut cases = Vec::new();
+    let mut first = 0;
+
+    for branch in [Branch::Usual].into_iter().chain(baseline.branches.keys().copied()) {
+        let requests = baseline.requests_of(branch);
+        let accepted = &runner.subject.accepted;
+        cases.extend(
+            Choice { branch, requests, baseline, options, accepted, judges_races: runner.judges_races() }
+                .cases(first),
+        );
+        first += requests.len();
+    }
+
+    cases.sort_by_cached_key(|tried| {
+        let request = baseline.request(tried.request.expect("each has one so far"));
+        let failure = tried.case.failure;
+        (
+            failure == Failure::DoubleClick,
+            failure.is_race(),
+            failure == Failure::Outage,
+            !request.commits,
+            !changes(request),
+        )
+    });
+
+    let why = "the command no longer sends its request, or that can't have this failure";
+    for case in &options.cases {
+        if cases.iter().all(|it| it.case != *case) {
+            cases.push(Tried::new(*case, None, (Fate::NotReached, why)));
+        }
+    }
+    cases
+}
+
+/// A late answer and an outage take seconds if the application sits them out. This leaves out the like of such a case.
+#[derive(Default)]
+pub(crate) struct SlowCases {
+    /// Each with its fault, its client and its service. A late answer in a transaction also has its connection, and whether it commits.
+    endured: BTreeSet<(Failure, Client, Service, Option<(u64, bool)>)>,
+}
+
+impl SlowCases {
+    fn kind(failure: Failure, request: &Request) -> (Failure, Client, Service, Option<(u64, bool)>) {
+        let is_of_write = failure == Failure::AnswerLate && (request.commits || request.may_conflict);
+        (
+            failure,
+            request.client,
+            request.service,
+            is_of_write.then_some((request.connection, request.commits)),
+        )
+    }
+
+    /// The reason to leave a case out.
+    pub fn excuse(&self, failure: Failure, request: &Request) -> Option<&'static str> {
+        let why = match failure {
+            Failure::Outage => "its client has sat out an outage of this service",
+            _ => "its connection has shown no time-out",
+        };
+        self.endured.contains(&SlowCases::kind(failure, request)).then_some(why)
+    }
+
+    pub fn note(&mut self, tried: &Tried, request: &Request, baseline: &Baseline) {
+        let is_endured = |ran: &Ran| match tried.case.failure {
+            Failure::AnswerLate => tried.fate == Fate::Sound && ran.has_waited(baseline),
+            Failure::Outage => baseline.has_queue || tried.fate == Fate::Sound && ran.successes() > 0,
+            _ => false,
+        };
+        if tried.runs.first().is_some_and(is_endured) {
+            self.endured.insert(SlowCases::kind(tried.case.failure, request));
+        }
     }
 }

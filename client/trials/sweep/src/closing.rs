@@ -4,6 +4,7 @@ use crate::cases::{Fate, Tried};
 use crate::check::Store;
 use crate::judge::{Damage, miscounted};
 use crate::runs::{LOOK_AGAIN, Ran, Runner};
+use crate::situation::Situation;
 use crate::trace::{code, targets, writes_to};
 use plait_control::aim::{Change, Client, Request};
 use plait_control::context::Step;
@@ -30,7 +31,7 @@ impl Runner<'_> {
         let needs_restart = tried.runs.first().is_some_and(is_restarted);
 
         let mut has_changed = false;
-        for ran in &mut tried.runs {
+        for ran in tried.runs.iter_mut().filter(|ran| ran.hit().is_some()) {
             if !self.options.prepares() && !needs_restart {
                 ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
             }
@@ -54,7 +55,7 @@ impl Runner<'_> {
 
             ran.orders.iter_mut().for_each(|order| order.copies = self.census.copies(order.number).clone());
             if ran.harm.is_none() || is_lost(ran) {
-                ran.harm = self.comparison(ran).harm_to_copies().or(ran.other_harm.clone());
+                ran.harm = self.harm_to_copies(ran).or(ran.other_harm.clone());
                 ran.is_mixed = true;
                 ran.differences.clear();
             }
@@ -69,7 +70,7 @@ impl Runner<'_> {
     /// True if work of this run may still come: its order is missing, or its job was not acknowledged.
     fn is_open(&self, ran: &Ran, is_invalid: bool) -> bool {
         let is_owed =
-            |(write, found, usual): (&Request, usize, usize)| found < usual && self.strays.is_owed(write);
+            |(write, found, usual): (&Request, usize, usize)| found < usual && self.account.is_owed(write);
         let is_unfinished = || ran.successes() > 0 && self.baseline.usual.counted(&ran.requests).any(is_owed);
         let has_time = ran.watched.is_some_and(|(since, _)| since.elapsed() < self.options.wait_limit);
         has_time
@@ -89,8 +90,8 @@ impl Runner<'_> {
         let mut ends = Instant::now() + self.window().await?;
         loop {
             let requests = self.idle().await?;
-            self.strays.note(&requests);
-            self.strays.book(&self.baseline.usual, &requests, 0);
+            self.account.enter(&requests);
+            self.account.book(&self.baseline.usual, &requests, 0);
             cases.iter_mut().filter(|_| self.counts_orders()).for_each(|tried| self.recount(tried));
 
             let is_invalid = cases.iter().any(|tried| tried.fate == Fate::Harmful);
@@ -124,23 +125,27 @@ impl Runner<'_> {
         !self.has_rules() && !write.targets.is_empty() && targets(write, &self.naming).all(is_ignored)
     }
 
-    /// Drops the rare writes that the application also sends when it is idle.
-    async fn excuse_periodic_writes(&mut self) -> Res<()> {
-        let mut seen = std::mem::take(&mut self.strays.seen);
-        seen.retain(|_, (write, _)| !self.is_left_out(write));
-        self.strays.seen = seen;
+    /// The writes that have had no fault, each with the times that it has come. A sweep of named cases claims only those.
+    pub fn open_writes(&self) -> Vec<(Request, u64)> {
+        let mut open = self.account.open(&self.baseline.keys_with_cases(), &self.naming);
+        open.retain(|(write, _)| !self.is_left_out(write) && self.options.cases.is_empty());
+        open
+    }
 
+    /// Waits for the idle application to send the rare writes too.
+    async fn excuse_periodic_writes(&mut self) -> Res<()> {
         let runs = self.orders_made;
         let may_be_periodic = |(write, times): &(Request, u64)| {
             !write.names_order && write.client != Client::Command && 2 * times <= runs
         };
-        if !self.baseline.works_later || !self.strays.seen.values().all(may_be_periodic) {
+        if !self.baseline.works_later || !self.open_writes().iter().all(may_be_periodic) {
             return Ok(());
         }
 
         let began = Instant::now();
-        while !self.strays.seen.is_empty() && began.elapsed() < PERIOD_MAX.min(self.options.wait_limit) {
-            self.idle().await?.iter().for_each(|request| drop(self.strays.seen.remove(&request.key)));
+        while !self.open_writes().is_empty() && began.elapsed() < PERIOD_MAX.min(self.options.wait_limit) {
+            let requests = self.idle().await?;
+            self.account.enter_idle(&requests);
         }
         Ok(())
     }
@@ -180,7 +185,7 @@ impl Runner<'_> {
             .usual
             .writes
             .iter()
-            .find(|(write, _)| self.strays.late_repeats(write) > 0 && self.is_lasting(write));
+            .find(|(write, _)| self.account.late_repeats(write) > 0 && self.is_lasting(write));
         if let Some((write, _)) = extra.filter(|_| !self.has_rules()) {
             return Ok(Some(format!(
                 "{} was committed again after its run, so a job may have run twice",
@@ -199,7 +204,7 @@ impl Runner<'_> {
     pub async fn finish(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<Vec<String>> {
         self.await_late_work(cases, step).await?;
         if self.checker.has_clocks() && !self.has_rules() {
-            self.take_reference(1).await?;
+            self.take_reference(Situation::USUAL).await?;
         }
 
         cases.iter_mut().for_each(|tried| self.judge_again(tried));

@@ -4,7 +4,7 @@
 
 mod files;
 pub(crate) mod keys;
-mod keyspace;
+pub(crate) mod keyspace;
 pub(crate) mod reset;
 pub(crate) mod sql;
 mod tables;
@@ -34,7 +34,7 @@ pub(crate) type Copies = BTreeMap<Store, usize>;
 #[derive(Default, Clone)]
 pub(crate) struct Reading {
     tables: BTreeMap<String, Rc<Table>>,
-    keys: Rc<Keyspace>,
+    pub keys: Rc<Keyspace>,
     files: Rc<Files>,
     /// In milliseconds since 1970.
     pub at_ms: i64,
@@ -108,6 +108,11 @@ impl Reading {
             .flat_map(|(name, old, new)| tables::changes(name, old, new));
         let keys = keyspace::changes(&before.keys, &self.keys, self.at_ms, naming);
         tables.chain(keys).chain(files::changes(&before.files, &self.files)).collect()
+    }
+
+    /// True if both have the same tables, with the same definitions. A reset can't change those.
+    pub fn has_tables_of(&self, other: &Reading) -> bool {
+        self.tables.values().map(|it| &it.definition).eq(other.tables.values().map(|it| &it.definition))
     }
 
     /// The stores of the keys that expire.

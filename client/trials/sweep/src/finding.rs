@@ -6,7 +6,7 @@ use crate::judge::Damage;
 use crate::runs::Ran;
 use crate::trace::code;
 use crate::{Options, WAIT_LIMIT, reaction};
-use plait_control::aim::{Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
+use plait_control::aim::{Branch, Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
 use plait_control::context::Context;
 use plait_control::text::{self, quoted};
 use serde::Serialize;
@@ -33,6 +33,8 @@ pub struct Finding {
     pub repeat: String,
     /// The names of all its cases.
     pub cases: Vec<String>,
+    /// The line of the accepted file that leaves these cases out.
+    pub accept: String,
     /// The first case's requests around the failure.
     pub sequence: Vec<Message>,
     /// The last lines that an assignment's program has printed in that case.
@@ -54,6 +56,8 @@ pub struct Message {
     pub is_failure: bool,
     /// The fault that has happened just before it, if that is no request's own.
     pub event: Option<&'static str>,
+    /// False if the server has never seen the request.
+    pub has_arrived: bool,
     /// False if the client has got no answer.
     pub is_answered: bool,
     /// The number of requests before it that are not shown.
@@ -84,6 +88,8 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::ReadOnly => format!("the server becomes read-only at {name} (error 1290)"),
         Failure::LockTimeout => format!("{name} waits too long for a lock (error 1205)"),
         Failure::Race => format!("a second order passes before {name}"),
+        Failure::DoubleClick => format!("the same order comes again, and passes before {name}"),
+        Failure::Outage => format!("the server is away for some seconds from {name} on"),
         Failure::PipelineLost => format!("all answers to the pipeline that begins with {name} are lost"),
         Failure::AnswerLate => format!("the answer to {name} is late"),
         Failure::AmbiguousCommit => format!("{name} is committed, but gets error 1180"),
@@ -96,6 +102,15 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
             format!("a failover loses the writes to the cache, and a second order passes before {name}")
         }
         Failure::RequestLost | Failure::Kill => format!("the connection is lost before {name}"),
+    }
+}
+
+/// The end of a case's clause.
+pub(crate) fn in_branch(branch: Branch) -> &'static str {
+    match branch {
+        Branch::Usual => "",
+        Branch::First => " in the first order",
+        Branch::Next => " in an order after another",
     }
 }
 
@@ -114,6 +129,7 @@ fn is_answered(request: &Request) -> bool {
 fn event(failure: Failure) -> Option<&'static str> {
     match failure {
         Failure::Race => Some("the first order pauses"),
+        Failure::DoubleClick => Some("the order pauses, and comes a second time"),
         Failure::FailoverRace => Some("the first order pauses; the cache fails over, and loses its writes"),
         _ => None,
     }
@@ -131,7 +147,7 @@ fn answer(request: &Request, is_muted: bool) -> String {
         (Some(Failure::Crash), _) => "is done; the worker is killed, and started again".to_owned(),
         (Some(Failure::StaleRead), _) => "ok, committed; readers do not see it yet".to_owned(),
         (Some(Failure::WriteLost), _) => "ok; then the cache forgets it".to_owned(),
-        (Some(Failure::Race | Failure::FailoverRace), Outcome::Done) => {
+        (Some(race), Outcome::Done) if race.is_race() => {
             let own = answer(&Request { failure: None, ..request.clone() }, false);
             format!("has waited for the second order; {own}")
         }
@@ -140,6 +156,9 @@ fn answer(request: &Request, is_muted: bool) -> String {
         }
         (Some(Failure::AnswerLost), Outcome::Error(_)) => {
             "fails; the connection is closed before the answer".to_owned()
+        }
+        (Some(Failure::Outage), _) => {
+            "never arrives; all connections are closed, and new ones too".to_owned()
         }
         (Some(Failure::RequestLost), _) => "never arrives; the connection is closed".to_owned(),
         (Some(Failure::AnswerLost), _) => "is done; the connection is closed before the answer".to_owned(),
@@ -157,7 +176,7 @@ fn answer(request: &Request, is_muted: bool) -> String {
     }
 }
 
-fn sequence(ran: &Ran) -> Vec<Message> {
+pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
     let mut requests: Vec<&Request> = ran
         .requests
         .iter()
@@ -206,6 +225,7 @@ fn sequence(ran: &Ran) -> Vec<Message> {
             answer: answer(request, is_muted),
             is_failure: request.failure.is_some(),
             event: failed.failure.filter(|_| at == first).and_then(event),
+            has_arrived: !matches!(request.failure, Some(Failure::RequestLost | Failure::Outage)),
             is_answered: !is_muted && is_answered(request),
             skipped: at - std::mem::replace(&mut next, at + 1),
         }
@@ -258,12 +278,13 @@ pub(crate) fn findings(
 ) -> Vec<Finding> {
     let mut found: Vec<(_, Finding)> = Vec::new();
     for tried in cases.iter().filter(|tried| tried.fate == Fate::Harmful) {
-        let (ran, request) = (&tried.runs[0], &baseline.requests[tried.request.expect("it was tried")]);
+        let (ran, request) = (&tried.runs[0], baseline.request(tried.request.expect("it was tried")));
         let harm = ran.harm.as_ref().expect("it is harmful");
         let reaction = reaction::of(baseline, ran, harm.damage, tried.is_late);
         if let Some((_, known)) = found.iter_mut().find(|(cause, _)| *cause == (harm.damage, reaction.cause))
         {
             known.cases.push(tried.case.to_string());
+            known.accept += &format!(" {}", tried.case);
             continue;
         }
 
@@ -289,13 +310,14 @@ pub(crate) fn findings(
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
-            failure: clause(tried.case.failure, request) + &sequel,
+            failure: clause(tried.case.failure, request) + in_branch(tried.case.branch) + &sequel,
             request: request.shape.clone(),
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,
             effect: ran.differences.iter().map(|it| it.clause(!options.no_values).to_owned()).collect(),
             repeat: repeat(ctx, options, tried.case),
             cases: vec![tried.case.to_string()],
+            accept: format!("ignore case {}", tried.case),
             sequence: sequence(ran),
             output: ran.output.clone(),
         };

@@ -4,8 +4,8 @@ use crate::baseline::{Names, names};
 use crate::check::{Area, Store};
 use crate::runs::{Ran, Runner};
 use crate::stage::QUIET;
-use crate::trace::code;
-use plait_control::aim::{Change, Client, Kind, REQUESTS_MAX, Request};
+use crate::trace::{code, targets};
+use plait_control::aim::{Change, Client, Kind, REQUESTS_MAX, Request, Service};
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
 use plait_control::text;
@@ -18,7 +18,8 @@ const LISTEN: Duration = Duration::from_millis(300);
 const LINGER: Duration = Duration::from_secs(1);
 /// With one, they are watched until nothing new has come for this time. Some workers poll every three seconds.
 const WINDOW: Duration = Duration::from_millis(3500);
-/// A worker that writes at its start may have a heartbeat, and is watched for this time. Many beat every five seconds.
+/// A worker that writes at its start, or that the user has started, may have a heartbeat, and is watched for this time.
+/// Many beat every five seconds.
 const HEARTBEAT: Duration = Duration::from_millis(5500);
 /// The first runs wait so long for workers that have done nothing yet, and for processes that the command has left.
 const SILENT_MAX: Duration = Duration::from_secs(10);
@@ -31,6 +32,24 @@ const REPEATS_MIN: usize = 3;
 /// True for a request that no idle application sends.
 fn is_work(request: &Request) -> bool {
     request.is_stored && (request.change == Change::Adds || request.is_poll || request.names_order)
+}
+
+/// True for a write with which an idle application keeps its statistics or its status, even if it has changed nothing yet.
+fn is_bookkeeping(request: &Request) -> bool {
+    let is_of_that_kind = request.change == Change::Accumulates || matches!(&*request.verb, "DEL" | "UNLINK");
+    request.service == Service::Cache && !request.is_poll && is_of_that_kind
+}
+
+/// The words with which the `last` idle requests call each script. `calls` counts each form with its words since the start.
+fn idle_words(last: &[Request], calls: &BTreeMap<(u32, u32), usize>) -> BTreeMap<u32, BTreeSet<u32>> {
+    let mut words: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
+    for call in last.iter().filter(|it| it.script.is_some()) {
+        words.entry(call.form).or_default().insert(call.script_words);
+    }
+
+    // Words that have come only once may be random.
+    words.retain(|form, all| all.iter().any(|it| calls[&(*form, *it)] > 1));
+    words
 }
 
 pub(crate) fn never_rests(request: &Request) -> Fail {
@@ -65,7 +84,8 @@ impl Runner<'_> {
         self.stage.shell.mark().find().iter().any(|(_, role)| *role == COMMAND)
     }
 
-    /// Starts the workers, and learns the background. Returns the keys and files that they have made at their start.
+    /// Starts the workers, and learns the background. Returns the keys and files that they have made at their start,
+    /// and the keys of their bookkeeping.
     pub async fn watch_idle(&mut self) -> Res<BTreeSet<Store>> {
         self.gauge.survey(&self.naming).await?;
         let first = self.gauge.now.clone();
@@ -83,6 +103,7 @@ impl Runner<'_> {
 
         let (began, mut seen) = (Instant::now(), BTreeSet::new());
         let mut window = LINGER;
+        let mut calls: BTreeMap<(u32, u32), usize> = BTreeMap::new();
         for round in 0.. {
             let before = self.gauge.now.clone();
             sleep(window).await;
@@ -90,7 +111,8 @@ impl Runner<'_> {
             let requests = proxy.take().await?.requests;
             self.gauge.read(&requests, &self.naming).await?;
 
-            let may_beat = round == 0 && requests.iter().any(|it| it.is_stored);
+            let may_beat = round == 0 && requests.iter().any(|it| it.is_stored)
+                || self.stage.workers.is_empty() && requests.iter().any(|it| it.is_poll);
             window = window.max(if may_beat { HEARTBEAT } else { WINDOW });
 
             // A slow poll may not come again in the last round.
@@ -99,7 +121,11 @@ impl Runner<'_> {
                     requests.iter().filter(|it| it.yields == 0 && it.kind != Kind::Setup).map(Request::habit),
                 );
             }
-            self.strays.allow(requests.iter().filter(|it| matches!(it.client, Client::Worker(_))));
+            self.account.enter_idle(requests.iter().filter(|it| matches!(it.client, Client::Worker(_))));
+
+            for call in requests.iter().filter(|it| it.script.is_some()) {
+                *calls.entry((call.form, call.script_words)).or_default() += 1;
+            }
 
             let of_data = || requests.iter().filter(|it| it.kind != Kind::Setup);
             match of_data().filter(|it| seen.insert(it.habit()) || is_work(it)).collect::<Vec<_>>().pop() {
@@ -108,14 +134,17 @@ impl Runner<'_> {
                 }
                 None if round > 0 => {
                     self.naming.background.extend(of_data().map(Request::habit));
+                    self.naming.idle_words = idle_words(&requests, &calls);
                     for change in self.gauge.now.changes_since(&before, &self.naming) {
                         self.gauge.background.add(change);
                     }
 
                     let made =
                         before.changes_since(&first, &self.naming).into_iter().filter(|it| it.new.is_some());
+                    let books = requests.iter().filter(|it| is_bookkeeping(it));
                     return Ok(made
                         .map(|it| it.store)
+                        .chain(books.flat_map(|it| targets(it, &self.naming)))
                         .filter(|it| matches!(it.area, Area::Keys | Area::Files))
                         .collect());
                 }
@@ -160,9 +189,11 @@ impl Runner<'_> {
                         && !it.names_order
                         && (!it.is_stored || it.yields == 0)
                 };
-                self.naming.background.extend(
-                    repeats.iter().filter(|(_, (count, it))| is_poll(*count, it)).map(|(habit, _)| *habit),
-                );
+                for (_, poll) in repeats.into_values().filter(|(count, it)| is_poll(*count, it)) {
+                    self.naming.background.insert(poll.habit());
+                    self.naming.idle_words.entry(poll.form).and_modify(|it| it.extend([poll.script_words]));
+                    self.account.enter_idle([poll]);
+                }
                 return self.teach().await;
             }
             if let Some(request) = news.filter(|it| it.at > ran.settled + self.rest_limit()) {

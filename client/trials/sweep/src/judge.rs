@@ -1,13 +1,14 @@
 //! Decides whether a run has done harm: by the copies of its order, by the user's checks, or by its effect.
 
 use crate::Options;
-use crate::check::{Area, Checker, Difference, Store};
+use crate::check::{Multiple, Store};
 use crate::data::Copies;
 use crate::data::sql::{SHOWN_CHARS_MAX, Sql};
-use crate::runs::Ran;
+use crate::runs::{Placed, Ran, Runner};
 use crate::shell::{Exit, Shell};
-use crate::trace::{Usual, code, targets, writes_to};
-use plait_control::aim::{Change, Naming, Request, Service, plain};
+use crate::situation::Orders;
+use crate::trace::code;
+use plait_control::aim::plain;
 use plait_control::fail::{Fail, Res};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,98 +121,64 @@ pub(crate) fn miscounted(
     )
 }
 
-/// Decides whether the differences of a run prove a harm to its order.
-pub(crate) struct Comparison<'a> {
-    pub usual: &'a Usual,
-    pub checker: &'a Checker,
-    pub naming: &'a Naming,
-    pub ran: &'a Ran,
-}
-
-impl Comparison<'_> {
-    /// True if the run has also changed the target of this write in another way, which may have made up for it.
-    fn has_other_way(&self, write: &Request) -> bool {
-        targets(write, self.naming)
-            .any(|store| self.usual.unusual(&self.ran.requests).any(|it| writes_to(it, &store, self.naming)))
-    }
-
-    pub fn harm(&self) -> Option<Harm> {
-        if self.usual.copies.is_empty() {
-            return self.harm_in_trace();
-        }
-        self.harm_to_copies().or_else(|| self.repeated_change())
-    }
-
-    /// The harm if the order's own row was changed twice in a way that no amount shows, as by an appended text.
-    fn repeated_change(&self) -> Option<Harm> {
-        let shows = |write: &Request, Difference { column, is_amount, .. }: &Difference| {
-            !is_amount
-                && self.usual.copies.contains_key(&column.store)
-                && writes_to(write, &column.store, self.naming)
-        };
-        let is_proved = |write: &Request| {
-            write.change == Change::Accumulates
-                && !self.has_other_way(write)
-                && self.ran.differences.iter().any(|it| shows(write, it))
-        };
-
-        let mut writes = self.usual.counted(&self.ran.requests);
-        let (write, found, _) = writes
-            .find(|(write, found, usual)| *found > usual * self.ran.orders.len() && is_proved(write))?;
-        Some(Damage::Doubled.told(format!("{} is committed {}", code(&write.shape), times(found))))
+impl Runner<'_> {
+    /// The harm that the data of a run proves.
+    pub fn harm(&self, ran: &Ran) -> Option<Harm> {
+        self.harm_to_copies(ran).or_else(|| self.harm_to_changes(ran))
     }
 
     /// The harm to the rows that have an order's name.
-    pub fn harm_to_copies(&self) -> Option<Harm> {
-        let (usual, ran) = (self.usual, self.ran);
+    pub fn harm_to_copies(&self, ran: &Ran) -> Option<Harm> {
+        let situation = ran.situation();
+        let usual = self.baseline.usual_in(situation.with(Orders::One));
         let counts = |store: &Store| {
-            let is_replaced = ran.orders.len() > 1 && usual.overwritten.contains(store);
+            let is_replaced = situation.orders == Orders::Two && usual.overwritten.contains(store);
             !is_replaced && !self.checker.is_compensated(store, &ran.effect)
         };
-        ran.orders
-            .iter()
-            .find_map(|order| miscounted(&usual.copies, &order.copies, order.exit == Exit::Done, counts))
+
+        if situation.orders != Orders::Repeated {
+            let harm =
+                |order: &Placed| miscounted(&usual.copies, &order.copies, order.exit == Exit::Done, counts);
+            return ran.orders.iter().find_map(harm);
+        }
+
+        // The order may have as many copies as it has after coming twice in a row, and must have those of one.
+        let copies = &ran.orders[0].copies;
+        let own =
+            |(store, count): (&Store, &usize)| Some((store.clone(), *count.min(usual.copies.get(store)?)));
+        miscounted(&self.baseline.usual_in(situation).copies, copies, false, counts).or_else(|| {
+            miscounted(&usual.copies, &copies.iter().filter_map(own).collect(), ran.successes() > 0, counts)
+        })
     }
 
-    /// The harm for a command that stores no name: a write came twice or never, and the data shows that.
-    fn harm_in_trace(&self) -> Option<Harm> {
-        let (usual, ran) = (self.usual, self.ran);
+    /// The harm if an acknowledged order has made one of its own changes several times, or never.
+    fn harm_to_changes(&self, ran: &Ran) -> Option<Harm> {
         if ran.orders.len() > 1 || ran.successes() == 0 {
             return None;
         }
+        let mismatch = self.mismatch(&ran.effect)?;
 
-        let uses_sql = self.checker.stores().any(|store| store.area == Area::Table);
-        usual.counted(&ran.requests).find_map(|(write, found, usual_times)| {
-            let shows = |Difference { column, .. }: &Difference| {
-                // A job that stays in its queue is no lasting effect.
-                let is_lasting = self.checker.stores().any(|it| *it == column.store);
-                is_lasting
-                    && writes_to(write, &column.store, self.naming)
-                    && !self.checker.is_compensated(&column.store, &ran.effect)
-            };
-            let is_own = write.service == Service::Sql || !uses_sql;
-            let has_left_nothing = stored_nothing(ran) && found == 0;
-            let is_proved = is_own
-                && (has_left_nothing || ran.differences.iter().any(shows))
-                && !self.has_other_way(write);
+        // Without a name, its own data is all that each order changes. Beside a table, a key may be just a cached page.
+        let named = &self.baseline.usual_in(ran.situation()).copies;
+        let compared = || self.checker.stores().filter(|store| !self.ignores(&store.rows()));
+        let first_area = compared().map(|store| store.area).min();
+        let is_own = |store: &Store| match named.is_empty() {
+            true => Some(store.area) == first_area && compared().any(|it| it == store),
+            false => named.contains_key(store),
+        };
 
-            let has_piled_up =
-                write.change != Change::Sets || ran.differences.iter().any(|it| it.is_amount && shows(it));
-
-            let name = code(&write.shape);
-            match found.cmp(&usual_times) {
-                std::cmp::Ordering::Greater if is_proved && has_piled_up => {
-                    Some(Damage::Doubled.told(format!("{name} is committed {}", times(found))))
-                }
-                std::cmp::Ordering::Less if is_proved => {
-                    Some(Damage::Lost.told(format!("the command succeeds, but {name} is not committed")))
-                }
-                _ => None,
-            }
-        })
+        let multiple = mismatch.multiple(is_own, !named.is_empty())?;
+        let harm = match multiple {
+            Multiple::Repeated(column, count) => Damage::Doubled.told(format!(
+                "the order's change of {} is made {}",
+                code(&column.to_string()),
+                times(count)
+            )),
+            Multiple::Missing(store) => Damage::Lost.told(format!(
+                "the command succeeds, but a change of {} is missing",
+                code(&store.rows().to_string())
+            )),
+        };
+        (!self.subject.accepted.allows(&mismatch, &self.cause(ran))).then_some(harm)
     }
-}
-
-fn stored_nothing(ran: &Ran) -> bool {
-    !ran.requests.iter().any(|request| request.is_stored)
 }

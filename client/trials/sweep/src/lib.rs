@@ -1,19 +1,22 @@
 //! `plait sweep` runs the user's command once for each of its requests, and each failure that production can give it.
 //!
 //! It is a trial, in these steps:
-//! 1. `idle` and `baseline` learn what the application sends and changes without a fault.
-//! 2. `cases` chooses the failures.
+//! 1. `idle`, `baseline` and `branches` learn what the application sends and changes without a fault.
+//! 2. `cases` chooses the cases. Each is a `situation` and a failure.
 //! 3. `attempt` tries each case. `stage` runs the command, the front doors make the failure, and `data` reads what has changed.
 //!    `check` compares that with the `references`, and `judge` decides whether a difference proves a harm.
 //! 4. `closing` counts everything again. `finding` and `review` explain the result, and `verdict` sums up.
 //!
-//! Invariant: a sweep is valid only if each write has had its failures, and no traffic was seen to pass the doors by.
+//! Invariant: a sweep is valid only if each write has had its failures (`account`), and no traffic was seen to pass the doors by.
 
 mod accepted;
+mod account;
 mod attempt;
 mod baseline;
+mod branches;
 mod bypass;
 mod cases;
+mod cause;
 mod census;
 mod check;
 mod closing;
@@ -31,8 +34,8 @@ mod review;
 mod rubric;
 mod runs;
 mod shell;
+mod situation;
 mod stage;
-mod strays;
 mod trace;
 mod unseen;
 mod verdict;
@@ -45,11 +48,12 @@ pub use finding::Finding;
 pub use review::Group;
 pub use rubric::{Inspection, Rubric, Rule, inspect};
 pub use shell::{ASIDE_VARIABLE, EndCommands, Transcript};
-pub use verdict::{Counts, Swept};
+pub use verdict::{Counts, Harmless, Swept};
 
 use accepted::Accepted;
-use cases::{Choice, Fate, Tried};
+use cases::{Fate, SlowCases, Tried};
 use plait_control::aim::{Case, Failure};
+use plait_control::cluster::Login;
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::health::{SWEEP, States};
@@ -95,7 +99,7 @@ pub struct Options {
     pub stale_reads: bool,
     pub lost_writes: bool,
     pub late_commits: bool,
-    /// The longest delay of a late answer.
+    /// The longest delay of a late answer, and the length of an outage.
     pub late_by: Duration,
     /// The longest wait for late work, and for the application to work again.
     pub wait_limit: Duration,
@@ -132,6 +136,14 @@ struct Subject {
     variables: Vec<(&'static str, String)>,
 }
 
+/// Rails prefers this variable to `DATABASE_URL`, whose scheme it would take for the name of its adapter.
+fn rails_url(variables: &[(&str, String)]) -> Option<(&'static str, String)> {
+    let (_, url) = variables.iter().find(|(name, _)| *name == "DATABASE_URL")?;
+    let uses_trilogy =
+        std::fs::read_to_string("config/database.yml").is_ok_and(|text| text.contains("trilogy"));
+    Some(("PRIMARY_DATABASE_URL", url.replacen("mysql", if uses_trilogy { "trilogy" } else { "mysql2" }, 1)))
+}
+
 impl Subject {
     fn of(ctx: &Context, options: &Options) -> Res<Subject> {
         let (site, mut variables) = (doors::running(ctx)?, env::variables(ctx)?);
@@ -140,6 +152,7 @@ impl Subject {
             ("PLAIT_HOME", ctx.place.home.display().to_string()),
             ("PLAIT_NAME", ctx.place.name.clone()),
         ]);
+        variables.extend(rails_url(&variables));
         // Python would otherwise lose its output when it is killed, and print it after a traceback.
         variables.extend(options.rubric.as_ref().map(|_| ("PYTHONUNBUFFERED", "1".to_owned())));
 
@@ -160,7 +173,12 @@ impl Subject {
                     .next(format!("or take the shop: {}", ctx.command("site up --preset shop")))
                 },
             )?;
-        Ok(Subject { command, orders, accepted: Accepted::read(options)?, variables })
+        Ok(Subject {
+            command,
+            orders,
+            accepted: Accepted::read(options, &Login::told(&ctx.place)?.database)?,
+            variables,
+        })
     }
 }
 
@@ -192,18 +210,15 @@ async fn try_all(
     let count = open.len();
     let mut told = BTreeSet::new();
     let mut has_failed = false;
-    let (mut patient, mut is_alive) = (BTreeSet::new(), true);
+    let mut is_alive = true;
+    let mut slow = SlowCases::default();
 
     for (done, tried) in open.iter_mut().enumerate() {
         if ends.is_some_and(|ends| Instant::now() >= ends) {
             break;
         }
 
-        let request = &runner.baseline.requests[tried.request.expect("it is to be tried")];
-        let connection = (request.connection, request.commits);
-        let is_late = tried.case.failure == Failure::AnswerLate
-            && !runner.options.all
-            && runner.options.cases.is_empty();
+        let request = runner.baseline.request(tried.request.expect("it is to be tried")).clone();
         if has_failed && runner.options.rubric.is_some() {
             (tried.fate, tried.why) = (Fate::LeftOut, "an earlier case has failed".to_owned());
             continue;
@@ -213,9 +228,21 @@ async fn try_all(
                 "the application no longer works; --worker and --before can renew it".to_owned(),
             );
             continue;
-        } else if is_late && patient.contains(&connection) {
-            (tried.fate, tried.why) = (Fate::LeftOut, "its connection has shown no time-out".to_owned());
+        } else if let Some(why) = slow.excuse(tried.case.failure, &request) {
+            (tried.fate, tried.why) = (Fate::LeftOut, why.to_owned());
             continue;
+        }
+
+        if tried.case.failure == Failure::DoubleClick {
+            if runner.baseline.repeated.is_none() {
+                runner.baseline.repeated = Some(runner.learn_repeat().await?);
+            }
+            if let Some(Err(why)) = runner.baseline.repeated {
+                let is_named = !runner.options.cases.is_empty();
+                (tried.fate, tried.why) =
+                    (if is_named { Fate::NotReached } else { Fate::LeftOut }, why.to_owned());
+                continue;
+            }
         }
 
         let each = if done == 0 { 2 * runner.baseline.span } else { began.elapsed() / done as u32 };
@@ -234,8 +261,8 @@ async fn try_all(
         let case_began = Instant::now();
         is_alive = runner.try_case(tried).await?;
         tried.took = case_began.elapsed();
-        if is_late && tried.fate == Fate::Sound && tried.runs[0].has_waited(&runner.baseline) {
-            patient.insert(connection);
+        if !runner.options.all && runner.options.cases.is_empty() {
+            slow.note(tried, &request, &runner.baseline);
         }
         if tried.fate == Fate::Harmful
             && runner.options.rubric.is_none()
@@ -261,14 +288,7 @@ async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Op
     })
     .await?;
 
-    let mut cases = Choice {
-        baseline: &runner.baseline,
-        options,
-        accepted: &runner.subject.accepted,
-        judges_races: runner.judges_races(),
-        shares_locks: runner.shares_locks,
-    }
-    .cases();
+    let mut cases = cases::choose(runner);
     runner.gauge.spent = Duration::ZERO;
     run.step("cases", "failing each request in turn", async |step| {
         try_all(runner, &mut cases, ends, step).await

@@ -2,7 +2,9 @@
 //!
 //! The nodes count them for `plait risks`. So this also finds those that no request shows, as in a trigger.
 
+use crate::runs::Ran;
 use crate::unseen::Unseen;
+use plait_control::aim::{Kind, Outcome, Request};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use plait_control::ops::risks::{self, Counts, Rule};
@@ -20,6 +22,31 @@ fn kind(rule: Rule) -> Option<&'static str> {
         Rule::Serializable => "SERIALIZABLE",
         _ => return None,
     })
+}
+
+/// The request that follows the one at this place on its connection.
+fn follower(requests: &[Request], at: usize) -> Option<u32> {
+    requests[at + 1..].iter().find(|it| it.connection == requests[at].connection).map(|it| it.key)
+}
+
+/// True if the second order of a race has met a lock of the first: it has waited, was refused, or has gone another way.
+pub(crate) fn has_met_lock(ran: &Ran, usual: &[Request]) -> bool {
+    let has_met = |(at, lock): (usize, &Request)| {
+        let goes_on_as_usual = (0..usual.len()).any(|other| {
+            usual[other].key == lock.key && follower(usual, other) == follower(&ran.requests, at)
+        });
+        let may_have_skipped = lock.shape.to_uppercase().contains("SKIP LOCKED");
+        lock.was_blocked
+            || lock.outcome != Outcome::Done
+            || may_have_skipped
+            || lock.kind == Kind::Lock && !goes_on_as_usual
+    };
+
+    let is_rival = |(_, it): &(usize, &Request)| {
+        it.is_of_second_run && matches!(it.kind, Kind::Lock | Kind::LockingRead)
+    };
+    ran.hit().is_some_and(|hit| ran.requests[hit].holds_lock)
+        && ran.requests.iter().enumerate().filter(is_rival).any(has_met)
 }
 
 impl Unseen {

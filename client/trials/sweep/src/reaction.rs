@@ -5,7 +5,8 @@
 use crate::baseline::Baseline;
 use crate::judge::Damage;
 use crate::runs::Ran;
-use crate::trace::code;
+use crate::situation::Orders;
+use crate::trace::{Usual, code};
 use plait_control::aim::{Change, Failure, Kind, Outcome, Request};
 use plait_control::text::counted;
 
@@ -38,6 +39,10 @@ fn reaction(
 }
 
 impl Trace<'_> {
+    fn usual(&self) -> &Usual {
+        self.baseline.usual_in(self.ran.situation().with(Orders::One))
+    }
+
     /// The failed request, if its client has sent it again as its next one.
     fn repeat(&self) -> Option<&Request> {
         let failed = self.failed;
@@ -52,8 +57,7 @@ impl Trace<'_> {
 
     /// The first usual write that was not stored. One to a table says more than one to the cache.
     fn missing(&self) -> Option<&Request> {
-        self.baseline
-            .usual
+        self.usual()
             .counted(&self.ran.requests)
             .filter(|(_, found, usual)| *found < usual * self.ran.orders.len())
             .min_by_key(|(write, ..)| write.service)
@@ -132,7 +136,7 @@ impl Trace<'_> {
     }
 
     fn repeats_write(&self) -> Option<Reaction> {
-        let counted = self.baseline.usual.counted(&self.ran.requests);
+        let counted = self.usual().counted(&self.ran.requests);
         let repeated = counted
             .filter(|(it, found, usual)| *found > usual * self.ran.orders.len() && it.change != Change::Sets);
         let (write, ..) = repeated
@@ -257,7 +261,12 @@ pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) 
         _ if damage == Damage::Doubled && is_late => {
             reaction(("late", 0), "It stored the order once more, after this run had ended.", "")
         }
-        Failure::Race | Failure::FailoverRace => trace.uses_old_read(),
+        Failure::DoubleClick if damage == Damage::Doubled => reaction(
+            ("double click", 0),
+            "It stores a repeated order only once, unless the repeat comes before the first is committed.",
+            UNIQUE_KEY,
+        ),
+        _ if failure.is_race() => trace.uses_old_read(),
         Failure::StaleRead | Failure::WriteLost => trace.repeats_write(),
         _ => [
             Trace::goes_on_without_transaction,

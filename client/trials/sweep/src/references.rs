@@ -1,5 +1,6 @@
 //! Gives the checker its runs: turns readings into effects, and takes more references when a fact may have held by chance.
 
+use crate::account::has_effect;
 use crate::cases::Tried;
 use crate::check::recording::{RECORDING_VARIABLE, Recording, Run};
 use crate::check::{Area, Column, Effect, Ignores, Mismatch, Row, RowChange, Setting, Store};
@@ -7,9 +8,9 @@ use crate::data::Reading;
 use crate::judge::Damage;
 use crate::runs::{Placed, Ran, Runner};
 use crate::shell::Exit;
-use crate::strays::has_effect;
+use crate::situation::{Orders, Situation};
 use crate::trace::code;
-use plait_control::aim::{Change, Client, Request, Service};
+use plait_control::aim::{Branch, Change, Client, Request, Service};
 use plait_control::fail::Res;
 use plait_control::home;
 use std::collections::BTreeSet;
@@ -54,11 +55,9 @@ impl Runner<'_> {
         let orders: Vec<u64> = runs.iter().flat_map(|ran| &ran.orders).map(|order| order.number).collect();
         let acknowledged = runs.iter().map(|ran| ran.successes()).sum();
         let clock = (before.at_ms / 1000, after.at_ms / 1000);
-        let setting = Setting { mark: self.stage.mark.clone(), orders, acknowledged, clock };
-
-        let mut effect = Effect::of(&changes, &setting);
-        effect.source = std::env::var_os(RECORDING_VARIABLE).map(|_| Run { setting, changes });
-        effect
+        let setting =
+            Setting { mark: self.stage.mark.clone(), orders, branch: runs[0].branch, acknowledged, clock };
+        Effect::of(Run { setting, changes })
     }
 
     pub fn mismatch<'a>(&'a self, effect: &'a Effect) -> Option<Mismatch<'a>> {
@@ -67,7 +66,12 @@ impl Runner<'_> {
 
     /// The differences of a case's runs. If they have none, each may still have spoilt the order after it.
     pub fn mismatches<'a>(&'a self, runs: &'a [Ran], ignores: Ignores<'_>) -> Vec<Mismatch<'a>> {
-        let runs = || runs.iter().filter(|ran| !ran.is_mixed);
+        // A first order may leave its set-up to the next one.
+        let is_made_up = |ran: &Ran| {
+            ran.branch == Branch::First
+                && ran.with_next.as_ref().is_some_and(|it| self.checker.check(it, ignores).is_none())
+        };
+        let runs = || runs.iter().filter(|ran| !ran.is_mixed && !is_made_up(ran));
         let own: Vec<Mismatch> = runs().filter_map(|ran| self.checker.check(&ran.effect, ignores)).collect();
         if !own.is_empty() {
             return own;
@@ -98,35 +102,59 @@ impl Runner<'_> {
 
     pub fn save_recording(&self, cases: &[Tried]) -> Res<()> {
         let Some(path) = std::env::var_os(RECORDING_VARIABLE) else { return Ok(()) };
-        let run = |tried: &Tried| Some((tried.case.to_string(), tried.runs.first()?.effect.source.clone()?));
+        let run = |tried: &Tried| {
+            Some((tried.case.to_string(), tried.runs.first()?.effect.source.as_ref().clone()))
+        };
         let recording =
             Recording { references: self.checker.sources(), cases: cases.iter().filter_map(run).collect() };
         home::write(path.as_ref(), &serde_json::json!(recording).to_string())
     }
 
-    /// Runs so many orders in a row without a fault. Returns false if that run is unfit to be a reference.
-    pub async fn take_reference(&mut self, count: usize) -> Res<bool> {
-        let orders = self.new_orders(count as u64);
-        self.prepare(&orders).await?;
-        let ran = self.experiment(&orders).await?;
-        let is_unfinished = ran.lacks_work && self.baseline.works_later && self.checker.references(count) > 0;
+    /// Runs the orders of a situation in a row, without a fault.
+    pub async fn reference_run(&mut self, situation: Situation) -> Res<Ran> {
+        let orders = self.new_orders(situation.orders);
+        self.prepare(situation.branch, &orders).await?;
+        self.experiment(situation.branch, &orders).await
+    }
+
+    /// Returns false if the run is unfit to be a reference.
+    pub async fn take_reference(&mut self, situation: Situation) -> Res<bool> {
+        let ran = self.reference_run(situation).await?;
+        let is_unfinished =
+            ran.lacks_work && self.baseline.works_later && self.checker.references(situation) > 0;
         if ran.orders[0].exit != Exit::Done || ran.is_disturbed() || is_unfinished {
             return Ok(false);
         }
 
+        if situation.branch == Branch::Usual && situation.orders != Orders::Repeated {
+            self.learn_copies(&ran);
+        }
+        self.checker.add(ran.effect);
+        Ok(true)
+    }
+
+    /// True if several orders in a row break the facts. A case may then have left wrong state in the application's memory.
+    pub async fn is_spoilt(&mut self) -> Res<bool> {
+        for _ in 0..MORE_MIN {
+            let ran = self.reference_run(Situation::USUAL).await?;
+            if self.mismatch(&ran.effect).is_none() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    fn learn_copies(&mut self, ran: &Ran) {
         let usual = &mut self.baseline.usual;
         let done: Vec<&Placed> = ran.orders.iter().filter(|order| order.exit == Exit::Done).collect();
         let is_kept =
             |store: &Store, count: &usize| done.iter().all(|order| order.copies.get(store) == Some(count));
-        if count == 1 {
+        if ran.orders.len() == 1 {
             usual.copies.retain(|store, count| is_kept(store, count));
         } else {
             let lost = usual.copies.iter().filter(|(store, count)| !is_kept(store, count));
             usual.overwritten.extend(lost.map(|(store, _)| store.clone()));
         }
-
-        self.checker.add(ran.effect);
-        Ok(true)
     }
 
     /// Takes more references, until a case's runs match them or the effort is spent.
@@ -138,16 +166,18 @@ impl Runner<'_> {
                 .iter()
                 .map(|ran| &ran.effect)
                 .chain(tried.runs.iter().flat_map(|ran| &ran.with_next));
-            let Some(count) = effects.into_iter().find(|it| self.mismatch(it).is_some()).map(|it| it.orders)
-            else {
-                break;
-            };
+            let differing = effects.into_iter().find(|it| self.mismatch(it).is_some());
+            let Some(situation) = differing.map(|it| it.situation) else { break };
 
-            let references = self.checker.references(count);
+            let references = self.checker.references(situation);
             let is_spent = references >= 2 * total
                 || taken >= MORE_MIN && (references >= total || began.elapsed() > time);
             // A race in which an order has failed is also compared with single ones.
-            if is_spent || !self.take_reference(count).await? || count > 1 && !self.take_reference(1).await? {
+            let single = situation.with(Orders::One);
+            if is_spent
+                || !self.take_reference(situation).await?
+                || situation != single && !self.take_reference(single).await?
+            {
                 break;
             }
         }
@@ -165,7 +195,7 @@ impl Runner<'_> {
             ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
             let is_of_data =
                 ran.harm.as_ref().is_some_and(|it| matches!(it.damage, Damage::Lost | Damage::Doubled));
-            if is_of_data && self.comparison(ran).harm().is_none() {
+            if is_of_data && self.harm(ran).is_none() {
                 ran.harm = ran.other_harm.clone();
             }
         }

@@ -1,9 +1,11 @@
 //! Groups the differences that only the user can judge, and suggests the data to leave out.
 
-use crate::accepted::ignoring;
+use crate::accepted::{ignoring, with_cause};
 use crate::cases::{Fate, Tried};
 use crate::check::{Area, Column, Mismatch, Store, lines};
+use crate::finding::Message;
 use crate::runs::{Ran, Runner};
+use crate::situation::Orders;
 use crate::trace::writes_to;
 use crate::{finding, verdict};
 use plait_control::aim::{Change, Failure, Request};
@@ -13,14 +15,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const LOG: &str = "It gets a row for each attempt. Leave it out only if it is a log; --orders can name the real orders instead.";
 const UNACKNOWLEDGED: &str = "A job was not acknowledged, and may run again. Shorten the queue's redelivery time, so that the sweep sees that run.";
-const NEEDS_RULE: &str =
+const NEEDS_RULE: &str = "--check can judge it.";
+const NEEDS_RESET: &str =
     "--check can judge it. With --reset, values that depend on earlier orders become comparable.";
 
-/// The cases that have the same unusual effect.
+/// The cases that have the same unusual effect for the same cause.
 #[derive(Debug, Clone, Serialize)]
 pub struct Group {
-    /// Its line in the file.
+    /// Its line in the file, without the cause.
     pub effect: String,
+    /// A clause. It is empty for a suggestion, and for a column that varies.
+    pub cause: String,
     /// `to-review`, `accepted`, or `note` if the user's own rules decide the verdict.
     pub state: &'static str,
     /// What helps to judge it, in sentences. It may be empty.
@@ -29,6 +34,11 @@ pub struct Group {
     pub failure: Option<String>,
     pub repeat: Option<String>,
     pub cases: Vec<String>,
+    /// The first case's requests around the failure.
+    pub sequence: Vec<Message>,
+    /// The size of its largest difference.
+    #[serde(skip)]
+    size: u8,
 }
 
 impl Group {
@@ -39,7 +49,11 @@ impl Group {
     /// Its lines in the file.
     fn entry(&self) -> String {
         let example = self.failure.iter().map(|failure| format!("# For example if {failure}.\n"));
-        format!("\n{}{}\n", example.collect::<String>(), self.effect.replace('−', "-"))
+        format!(
+            "\n{}{}\n",
+            example.collect::<String>(),
+            with_cause(&self.effect, &self.cause).replace('−', "-")
+        )
     }
 }
 
@@ -73,7 +87,11 @@ fn suggestions(runner: &Runner<'_>, cases: &[Tried]) -> BTreeMap<Store, &'static
     let runs = || cases.iter().flat_map(|tried| &tried.runs);
     let with_orders: BTreeSet<&Store> =
         runs().flat_map(|ran| &ran.orders).flat_map(|it| it.copies.keys()).collect();
+    let unexplained: BTreeSet<Store> = runner.checker.unexplained().into_iter().map(|it| it.store).collect();
     let reason = |store: &Store| match store.area {
+        Area::Table if !with_orders.contains(store) && unexplained.contains(store) => {
+            runner.checker.has_expiry_times(store).then_some("Its rows expire, and may be sessions.")
+        }
         Area::Files if store.name.ends_with(".log") => Some("These files may be logs."),
         Area::Keys if with_orders.contains(store) => None,
         Area::Keys if runner.baseline.has_queue => Some("These keys may be a queue's bookkeeping."),
@@ -90,32 +108,50 @@ fn suggestions(runner: &Runner<'_>, cases: &[Tried]) -> BTreeMap<Store, &'static
 }
 
 impl<'a> Review<'a> {
-    fn add(&mut self, effect: String, is_accepted: bool, advice: &str, tried: Option<&Tried>) {
+    /// Adds a case to its group, and returns that.
+    fn add(
+        &mut self,
+        effect: String,
+        cause: &str,
+        is_accepted: bool,
+        advice: &str,
+        tried: Option<&Tried>,
+    ) -> &mut Group {
         let runner = self.runner;
-        let case = tried.map(|tried| tried.case.to_string());
         let state = match runner.has_rules() {
             _ if is_accepted => "accepted",
             true => "note",
             false => "to-review",
         };
 
-        match self.groups.iter_mut().find(|group| group.effect == effect && group.state == state) {
-            Some(group) => group.cases.extend(case.filter(|case| !group.cases.contains(case))),
-            None => self.groups.push(Group {
+        let known =
+            self.groups.iter().position(|it| it.effect == effect && it.cause == cause && it.state == state);
+        let at = known.unwrap_or(self.groups.len());
+        if known.is_none() {
+            self.groups.push(Group {
                 effect,
+                cause: cause.to_owned(),
                 state,
                 advice: advice.to_owned(),
                 failure: tried.map(|tried| verdict::said(&runner.baseline, tried)),
                 repeat: tried.map(|tried| finding::repeat(runner.ctx, runner.options, tried.case)),
-                cases: Vec::from_iter(case),
-            }),
+                cases: Vec::new(),
+                sequence: tried.map(|tried| finding::sequence(&tried.runs[0])).unwrap_or_default(),
+                size: 0,
+            });
         }
+
+        let group = &mut self.groups[at];
+        group
+            .cases
+            .extend(tried.map(|tried| tried.case.to_string()).filter(|case| !group.cases.contains(case)));
+        group
     }
 
     /// Returns false if the store is not one to leave out.
     fn suggest(&mut self, store: &Store, seen: &str, tried: Option<&Tried>) -> bool {
         let Some(reason) = self.suggested.get(store) else { return false };
-        self.add(ignoring(store), false, &format!("{reason} Seen: {seen}."), tried);
+        self.add(ignoring(store), "", false, &format!("{reason} Seen: {seen}."), tried);
         true
     }
 
@@ -123,7 +159,8 @@ impl<'a> Review<'a> {
     fn suggest_for(&mut self, tried: &'a Tried) -> Vec<Mismatch<'a>> {
         let runner = self.runner;
         let mismatches = runner.mismatches(&tried.runs, &|column| runner.ignores(column));
-        let open = mismatches.iter().filter(|it| !runner.subject.accepted.allows(it));
+        let cause = runner.cause(&tried.runs[0]);
+        let open = mismatches.iter().filter(|it| !runner.subject.accepted.allows(it, &cause));
 
         let mut is_suggested = false;
         for difference in open.flat_map(|it| &it.differences) {
@@ -145,16 +182,26 @@ impl<'a> Review<'a> {
         let unsteady: BTreeSet<&Column> = all.iter().flat_map(|(_, runs)| lines::unsteady(runs)).collect();
         let shows_values = |column: &Column| !runner.options.no_values && !unsteady.contains(column);
 
-        for (is_accepted, known) in [(true, Vec::new()), (false, accepted.lines().collect())] {
-            let each = all.iter().flat_map(|(tried, runs)| runs.iter().map(|it| (*tried, it)));
-            let (cases, mismatches): (Vec<&Tried>, Vec<&Mismatch>) = each
-                .filter(|(tried, it)| tried.fate != Fate::Harmful && accepted.allows(it) == is_accepted)
-                .unzip();
+        let mut by_cause: BTreeMap<(String, bool), Vec<(&Tried, &Mismatch)>> = BTreeMap::new();
+        for (tried, mismatches) in all.iter().filter(|(tried, _)| tried.fate != Fate::Harmful) {
+            let cause = runner.cause(&tried.runs[0]);
+            for mismatch in mismatches {
+                by_cause
+                    .entry((cause.clone(), accepted.allows(mismatch, &cause)))
+                    .or_default()
+                    .push((tried, mismatch));
+            }
+        }
+
+        for ((cause, is_accepted), each) in by_cause {
+            let known = if is_accepted { Vec::new() } else { accepted.lines(&cause) };
+            let (cases, mismatches): (Vec<&Tried>, Vec<&Mismatch>) = each.into_iter().unzip();
 
             for (line, places) in lines::summary(&mismatches, &known, shows_values) {
-                for tried in places.into_iter().map(|at| cases[at]) {
-                    let advice = if runner.has_open_job(&tried.runs[0]) { UNACKNOWLEDGED } else { "" };
-                    self.add(line.clone(), is_accepted, advice, Some(tried));
+                for at in places {
+                    let advice = if runner.has_open_job(&cases[at].runs[0]) { UNACKNOWLEDGED } else { "" };
+                    let group = self.add(line.clone(), &cause, is_accepted, advice, Some(cases[at]));
+                    group.size = group.size.max(mismatches[at].size_of(&line));
                 }
             }
         }
@@ -164,7 +211,8 @@ impl<'a> Review<'a> {
         let line = format!("{column} varies without a fault, so only a check can judge it");
         let is_accepted = self.runner.subject.accepted.has(&line);
         if is_accepted || !self.suggest(&column.store, &format!("{column} varies without a fault"), None) {
-            self.add(line, is_accepted, NEEDS_RULE, None);
+            let advice = if self.runner.options.reset { NEEDS_RULE } else { NEEDS_RESET };
+            self.add(line, "", is_accepted, advice, None);
         }
     }
 }
@@ -181,13 +229,14 @@ fn is_written_once(runner: &Runner<'_>, store: &Store, cases: &[Tried]) -> bool 
 
     let changes: Vec<Change> =
         usual.writes.iter().filter(|(it, _)| concerns(it)).map(|(it, _)| it.change).collect();
-    changes == [Change::Adds] && cases.iter().flat_map(|tried| &tried.runs).all(is_once)
+    let runs = cases.iter().flat_map(|tried| &tried.runs);
+    changes == [Change::Adds] && runs.filter(|ran| ran.situation().orders != Orders::Repeated).all(is_once)
 }
 
 fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried]) -> Review<'a> {
     let mut review = Review { runner, suggested: suggestions(runner, cases), groups: Vec::new() };
     review.add_cases(cases);
-    review.groups.sort_by_key(|group| std::cmp::Reverse(group.cases.len()));
+    review.groups.sort_by_key(|group| std::cmp::Reverse((group.size, group.cases.len())));
 
     for column in runner.checker.unexplained().iter().filter(|it| !runner.has_rules() && !runner.ignores(it))
     {

@@ -13,6 +13,8 @@ use plait_control::aim::{Case, Failure, Kind, Request, Service};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 const SHOWN_ROWS_MAX: usize = 20;
 
@@ -27,6 +29,8 @@ pub struct Rubric {
     pub transcript: Transcript,
     /// The command that grades the solution again.
     pub repeat: String,
+    /// It is set when a time limit ends a run or a wait. A busy machine may be the cause of that.
+    pub has_timed_out: Arc<AtomicBool>,
 }
 
 /// A query that must return no row.
@@ -63,24 +67,30 @@ impl Rubric {
         Ok(None)
     }
 
-    /// The faults for the retry that this run has shown: the same again, and after a failed commit also others.
+    /// The faults for the retry that this run has shown: the same again, a rival, and after a failed commit also others.
     pub(crate) fn sequels(&self, ran: &Ran) -> Vec<Case> {
         let Some((failed, retry)) = ran.hit().and_then(|hit| ran.requests[hit..].split_first()) else {
             return Vec::new();
         };
         let Some(same) = failed.failure.filter(|it| self.twice && it.can_recur()) else { return Vec::new() };
 
-        let first = |kind: Kind| {
-            retry.iter().find(|it| failed.may_commit && it.service == Service::Sql && it.kind >= kind)
-        };
+        let first = |kind: Kind| retry.iter().find(|it| it.service == Service::Sql && it.kind >= kind);
+        let after_commit = |kind: Kind| first(kind).filter(|_| failed.may_commit);
         let targets = [
             (same, retry.iter().find(|it| it.key == failed.key)),
-            (Failure::RequestLost, first(Kind::Read)),
-            (Failure::Conflict, first(Kind::Write)),
-            (Failure::Race, first(Kind::Write)),
+            (Failure::RequestLost, after_commit(Kind::Read)),
+            (Failure::Conflict, after_commit(Kind::Write)),
+            (Failure::Race, after_commit(Kind::Write)),
+            // The rival comes between the rollback and the retry's first look at the data.
+            (Failure::Race, first(Kind::Read)),
         ];
+
         let wanted = targets.into_iter().filter(|(failure, _)| self.faults.contains(failure));
-        wanted.filter_map(|(failure, request)| Some(Case { failure, key: request?.key, nth: 1 })).collect()
+        let case =
+            |(failure, request): (Failure, Option<&Request>)| Some(Case { nth: 1, ..request?.case(failure) });
+        let mut cases: Vec<Case> = wanted.filter_map(case).collect();
+        cases.dedup();
+        cases
     }
 
     /// The doubt if the program has avoided what the assignment is about.

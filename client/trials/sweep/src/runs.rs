@@ -1,20 +1,21 @@
 //! One run of the user's command, with or without a failure, from `--before` to the checks.
 
+use crate::account::Account;
 use crate::baseline::Baseline;
 use crate::bypass::Sockets;
 use crate::census::Census;
 use crate::check::{Checker, Difference, Effect, Store};
 use crate::data::reset::Start;
 use crate::data::{Copies, Gauge, Reading};
-use crate::judge::{self, Comparison, Damage, Harm};
+use crate::judge::{self, Damage, Harm};
 use crate::peers::{Seen, Watch};
 use crate::proxy::Proxy;
 use crate::shell::{Exit, Shell};
+use crate::situation::{Orders, Situation};
 use crate::stage::{Fault, Stage};
-use crate::strays::Strays;
 use crate::workers::Worker;
 use crate::{Options, Subject};
-use plait_control::aim::{Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
+use plait_control::aim::{Branch, Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
 use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -26,6 +27,7 @@ use plait_control::supervise::talk::Doors;
 use plait_control::{cluster, home, text};
 use plait_trial::Trial;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
@@ -47,6 +49,7 @@ pub(crate) struct Placed {
 /// What a run has done.
 #[derive(Default)]
 pub(crate) struct Ran {
+    pub branch: Branch,
     pub requests: Vec<Request>,
     /// A race has two.
     pub orders: Vec<Placed>,
@@ -84,6 +87,10 @@ pub(crate) struct Ran {
 }
 
 impl Ran {
+    pub fn situation(&self) -> Situation {
+        Situation::of(self.branch, &Vec::from_iter(self.orders.iter().map(|order| order.number)))
+    }
+
     /// The place of the request that has got the failure.
     pub fn hit(&self) -> Option<usize> {
         self.requests.iter().position(|request| request.failure.is_some())
@@ -118,22 +125,16 @@ impl Ran {
         let is_new = |it: &Request| {
             it.has_timed_out || it.kind >= Kind::Write && !baseline.is_steady(it) && it.nth > 1
         };
-        let is_as_usual = baseline.usual.counted(&self.requests).all(|(_, found, usual)| found == usual);
+        let is_as_usual = baseline
+            .usual_in(self.situation())
+            .counted(&self.requests)
+            .all(|(_, found, usual)| found == usual);
         self.successes() > 0 && is_as_usual && !self.requests.iter().any(is_new)
     }
 
     /// True if the second order of a race has sent nothing while the first was held.
     pub fn is_serial(&self) -> bool {
         self.orders.len() > 1 && !self.requests.iter().any(|it| it.is_of_second_run && it.kind != Kind::Setup)
-    }
-
-    /// True if the second order of a race has asked for a lock while the first had one.
-    pub fn has_rival_lock(&self) -> bool {
-        self.hit().is_some_and(|hit| self.requests[hit].holds_lock)
-            && self
-                .requests
-                .iter()
-                .any(|it| it.is_of_second_run && matches!(it.kind, Kind::Lock | Kind::LockingRead))
     }
 
     /// The reason why the run does not show all that the application does.
@@ -164,7 +165,7 @@ pub(crate) struct Runner<'a> {
     pub naming: Naming,
     pub baseline: Baseline,
     pub census: Census,
-    pub strays: Strays,
+    pub account: Account,
     /// The kinds of harm that have outlasted `--wait-limit`. They have decided the verdict, so later ones get a short wait.
     pub proved: BTreeSet<Damage>,
     pub orders_made: u64,
@@ -180,6 +181,8 @@ pub(crate) struct Runner<'a> {
     pub ignored: BTreeSet<Store>,
     /// It is there with `--reset`, after the warm-up.
     pub start: Option<Start>,
+    /// The same from before the warm-up.
+    pub first_start: Option<Start>,
     pub connections: BTreeSet<Seen>,
     watched_runs: usize,
     /// The queues in which a job has stayed for all of `--wait-limit`.
@@ -208,7 +211,9 @@ impl<'a> Runner<'a> {
             limit: options.command_limit,
             role: HELPER,
             transcript: options.rubric.as_ref().map(|it| it.transcript.clone()).unwrap_or_default(),
+            log: None,
         };
+        let logs = (!options.no_values && options.rubric.is_none()).then_some(trial.dir.as_path());
         let reads_files = options.reset || subject.orders.is_none() && !options.has_checks();
         let gauge = Gauge::new(ctx, &subject.accepted, &mark, reads_files);
         let stage = Stage {
@@ -219,14 +224,14 @@ impl<'a> Runner<'a> {
             proxy: Proxy::new(Doors::direct(&ctx.place, settings).await?),
             workers: (1..)
                 .zip(&options.workers)
-                .map(|(number, line)| Worker::new(&shell, number, line))
-                .collect(),
+                .map(|(number, line)| Worker::new(&shell, number, line, logs))
+                .collect::<Res<_>>()?,
             shell,
             mark,
             scale: cluster::timing_scale(&ctx.place, Slot::ALL[0]),
         };
 
-        let (naming, baseline, census, strays, proved) = Default::default();
+        let (naming, baseline, census, account, proved) = Default::default();
         Ok(Runner {
             ctx,
             options,
@@ -236,7 +241,7 @@ impl<'a> Runner<'a> {
             naming,
             baseline,
             census,
-            strays,
+            account,
             proved,
             orders_made: 0,
             shares_locks: Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none(),
@@ -245,6 +250,7 @@ impl<'a> Runner<'a> {
             confirmed: BTreeSet::new(),
             ignored: BTreeSet::new(),
             start: None,
+            first_start: None,
             connections: BTreeSet::new(),
             watched_runs: 0,
             dead_ends: BTreeSet::new(),
@@ -307,14 +313,31 @@ impl<'a> Runner<'a> {
         judge::broken(self.options, &mut self.gauge.sql, &self.stage.shell, &self.stage.name(order)).await
     }
 
-    pub fn new_orders(&mut self, count: u64) -> Vec<u64> {
-        self.orders_made += count;
-        (self.orders_made + 1 - count..=self.orders_made).collect()
+    pub fn new_orders(&mut self, orders: Orders) -> Vec<u64> {
+        let first = self.orders_made + 1;
+        let numbers = match orders {
+            Orders::One => vec![first],
+            Orders::Two => vec![first, first + 1],
+            Orders::Repeated => vec![first, first],
+        };
+        self.orders_made = numbers[numbers.len() - 1];
+        numbers
+    }
+
+    /// Makes the data on which these orders of a branch begin.
+    pub async fn prepare(&mut self, branch: Branch, orders: &[u64]) -> Res<()> {
+        if branch != Branch::Next {
+            return self.reset(branch, orders).await;
+        }
+
+        let earlier = self.new_orders(Orders::One);
+        self.reset(Branch::Usual, &earlier).await?;
+        self.experiment(Branch::Usual, &earlier).await.map(drop)
     }
 
     /// Does what `--reset` and `--before` ask for.
-    pub async fn prepare(&mut self, orders: &[u64]) -> Res<()> {
-        if let Some(start) = &self.start {
+    async fn reset(&mut self, branch: Branch, orders: &[u64]) -> Res<()> {
+        if let Some(start) = if branch == Branch::First { &self.first_start } else { &self.start } {
             let is_alone = self.baseline.is_known()
                 && !self.baseline.works_later
                 && self.options.check_commands.is_empty();
@@ -327,7 +350,7 @@ impl<'a> Runner<'a> {
         }
 
         let Some(line) = &self.options.before else { return Ok(()) };
-        for order in orders {
+        for order in BTreeSet::from_iter(orders) {
             if let Some(failure) = self.stage.shell.run(line, &self.stage.name(*order)).await?.failure() {
                 return Err(Fail::state("the command of --before does not work", format!("it {failure}"))
                     .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
@@ -336,23 +359,19 @@ impl<'a> Runner<'a> {
         self.count(&[], true).await.map(drop)
     }
 
-    pub fn comparison<'r>(&'r self, ran: &'r Ran) -> Comparison<'r> {
-        Comparison { usual: &self.baseline.usual, checker: &self.checker, naming: &self.naming, ran }
-    }
-
     /// Reads what the run has sent and left so far, and compares that with the usual.
     pub async fn observe(&mut self, ran: &mut Ran, before: &Reading) -> Res<()> {
-        let mut copies = self.count(&ran.requests, false).await?;
+        let copies = self.count(&ran.requests, false).await?;
         ran.orders
             .iter_mut()
-            .for_each(|order| order.copies = copies.remove(&order.number).unwrap_or_default());
+            .for_each(|order| order.copies = copies.get(&order.number).cloned().unwrap_or_default());
 
         let began = Instant::now();
         ran.effect = self.effect(&[ran], before, &self.gauge.now);
         ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
 
         ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
-        let harm = self.comparison(ran).harm();
+        let harm = self.harm(ran);
         self.gauge.spent += began.elapsed();
 
         ran.lacks_work = harm.as_ref().is_some_and(|harm| harm.damage == Damage::Lost);
@@ -375,6 +394,7 @@ impl<'a> Runner<'a> {
     pub async fn wait_on(&self, ran: &mut Ran, limit: Duration) -> Res<bool> {
         let waited = ran.waited();
         if waited >= limit || self.stage.workers.iter().any(Worker::has_quit) {
+            self.note_time_out(waited >= self.options.wait_limit);
             return Ok(false);
         }
 
@@ -389,27 +409,54 @@ impl<'a> Runner<'a> {
         Ok(true)
     }
 
-    /// Ends a run, and returns the requests that have come since the last look at them.
-    pub async fn close(&mut self, ran: &Ran) -> Res<Vec<Request>> {
+    /// Tells the grader of an assignment if a time limit has ended a run or a wait.
+    pub fn note_time_out(&self, is_late: bool) {
+        if let Some(rubric) = self.options.rubric.as_ref().filter(|_| is_late) {
+            rubric.has_timed_out.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Ends a run, and enters its writes into the account.
+    pub async fn close(&mut self, ran: &Ran) -> Res<()> {
         self.stage.shell.end_leftovers();
-        ran.orders.iter().for_each(|order| self.census.add(order.number, &order.copies));
+        let situation = ran.situation();
+        let is_usual = situation.branch == Branch::Usual && situation.orders != Orders::Repeated;
+        for order in ran.orders.iter().filter(|_| is_usual || ran.hit().is_some()) {
+            self.census.add(order.number, &order.copies);
+        }
 
         let all = self.stage.proxy.take().await?.requests;
-        if ran.hit().is_some() || ran.successes() == ran.orders.len() && all.len() >= ran.requests.len() {
-            self.strays.book(&self.baseline.usual, &all, ran.successes());
+        let is_whole = all.len() >= ran.requests.len();
+        let has_succeeded = ran.successes() == ran.orders.len();
+        if is_usual && (ran.hit().is_some() || has_succeeded && is_whole) {
+            self.account.book(&self.baseline.usual, &all, ran.successes());
         }
-        let rest = all.into_iter().skip(ran.requests.len());
-        Ok(rest.filter(|_| self.options.check_commands.is_empty()).collect())
+
+        // The user's checks may have written since the last look.
+        let own = if is_whole && self.options.check_commands.is_empty() { &all } else { &ran.requests };
+        match ran.hit() {
+            Some(hit) => self.account.enter(&ran.requests[..hit]),
+            // What follows a failure or a repeat would need a second fault, and the verdict names that as not tried.
+            None if !has_succeeded || situation.orders == Orders::Repeated => {}
+            None => self.account.enter(own),
+        }
+        Ok(())
     }
 
     /// Runs the command for these orders. Also returns the data as it was before.
-    pub async fn perform(&mut self, orders: &[u64], fault: Option<Fault>) -> Res<(Ran, Reading)> {
+    pub async fn perform(
+        &mut self,
+        branch: Branch,
+        orders: &[u64],
+        fault: Option<Fault>,
+    ) -> Res<(Ran, Reading)> {
         let is_watched = fault.is_none() && self.watched_runs < WATCHED_RUNS && self.options.rubric.is_none();
         self.watched_runs += usize::from(is_watched);
 
         let watch = is_watched.then(Watch::begin);
-        let ran = self.stage.perform(orders, fault, &self.baseline).await?;
+        let ran = self.stage.perform(branch, orders, fault, &self.baseline, &self.gauge.now.keys).await?;
         self.connections.extend(watch.into_iter().flat_map(Watch::end));
+        self.note_time_out(ran.has_hung());
         Ok((ran, self.gauge.now.clone()))
     }
 
@@ -436,20 +483,20 @@ impl<'a> Runner<'a> {
 
     /// Runs a case, and also returns the data as it was before. `Err` has a check that fails before the command has run.
     pub async fn run(&mut self, fault: Fault) -> Res<Result<(Ran, Reading), Harm>> {
-        let orders = self.new_orders(1 + u64::from(fault.last().is_race()));
-        self.prepare(&orders).await?;
+        let Situation { branch, orders } = fault.situation();
+        let orders = self.new_orders(orders);
+        self.prepare(branch, &orders).await?;
         if let Some(broken) = self.broken(orders[0]).await? {
             self.stage.shell.end_leftovers();
             return Ok(Err(broken));
         }
 
-        let (mut ran, before) = self.perform(&orders, Some(fault)).await?;
-        self.strays.note(&ran.requests[..ran.hit().unwrap_or(ran.requests.len())]);
+        let (mut ran, before) = self.perform(branch, &orders, Some(fault)).await?;
         if ran.hit().is_none() {
             // The failure must not meet a later request.
             self.stage.proxy.take().await?;
             self.observe(&mut ran, &before).await?;
-            return self.close(&ran).await.map(|_| Ok((ran, before)));
+            return self.close(&ran).await.map(|()| Ok((ran, before)));
         }
 
         self.judge(&mut ran, &before).await?;
@@ -468,6 +515,6 @@ impl<'a> Runner<'a> {
         }
 
         self.end_wait(&mut ran);
-        self.close(&ran).await.map(|_| Ok((ran, before)))
+        self.close(&ran).await.map(|()| Ok((ran, before)))
     }
 }

@@ -8,9 +8,10 @@ use plait_control::operation::{Stored, Undo};
 use plait_control::process::mark::{COMMAND, HELPER, Mark};
 use plait_control::{process, text};
 use serde::{Deserialize, Serialize};
-use std::io;
+use std::fs::File;
+use std::io::{self, Write};
 use std::os::fd::OwnedFd;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -20,7 +21,9 @@ use tokio::sync::watch;
 /// `--settle` has this variable. Plait's own clients then stay out of the sweep, and make the file that it names.
 pub const ASIDE_VARIABLE: &str = "PLAIT_SWEEP_ASIDE";
 /// So much of the end of a command's output is kept.
-const KEPT_BYTES: usize = 4096;
+const KEPT_BYTES: usize = 16 << 10;
+/// A log that has grown to this size begins again.
+const LOG_BYTES_MAX: u64 = 16 << 20;
 const TRANSCRIPT_LINES: usize = 20;
 const LAST_WORDS_CHARS_MAX: usize = 200;
 /// Longest wait for the rest of the output of a command that has failed.
@@ -63,20 +66,25 @@ impl Transcript {
         self.0.send_modify(Vec::clear);
     }
 
-    /// The last lines that are not empty, without control characters.
-    pub fn lines(&self) -> Vec<String> {
+    /// The lines that are not empty, without control characters.
+    fn all_lines(&self) -> Vec<String> {
         let text = String::from_utf8_lossy(&self.0.borrow()).into_owned();
-        let lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
-        let last = &lines[lines.len().saturating_sub(TRANSCRIPT_LINES)..];
-        last.iter()
+        let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty());
+        lines
             .map(|line| line.replace(char::is_control, " ").chars().take(LAST_WORDS_CHARS_MAX).collect())
             .collect()
     }
 
-    /// The line that says why a command has failed. Node.js prints its stack and its version after that.
+    /// The last of those lines.
+    pub fn lines(&self) -> Vec<String> {
+        let mut lines = self.all_lines();
+        lines.split_off(lines.len().saturating_sub(TRANSCRIPT_LINES))
+    }
+
+    /// The line that says why a command has failed. Ruby prints its stack after that, and Node.js also its version.
     fn reason(&self) -> Option<String> {
-        let lines = self.lines();
-        let last = lines.last()?;
+        let lines = self.all_lines();
+        let last = lines.iter().rfind(|line| !line.starts_with(" from "))?;
         let error = lines.iter().rfind(|line| !line.starts_with(' ') && line.contains("Error"));
         Some(error.filter(|_| last.starts_with("Node.js v")).unwrap_or(last).trim().to_owned())
     }
@@ -91,13 +99,25 @@ pub(crate) struct Shell {
     /// The role that its processes are marked with.
     pub role: u8,
     pub transcript: Transcript,
+    /// The file to which all output is added.
+    pub log: Option<PathBuf>,
+}
+
+fn add_to_log(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = File::options().append(true).open(path)?;
+    if file.metadata()?.len() > LOG_BYTES_MAX {
+        file.set_len(0)?;
+    }
+    file.write_all(bytes)
 }
 
 /// Reads a pipe to its end, and keeps the last bytes.
-async fn keep_end(mut output: Receiver, transcripts: [Transcript; 2]) {
-    let mut bytes = vec![0; 16 * KEPT_BYTES];
+async fn keep_end(mut output: Receiver, transcripts: [Transcript; 2], log: Option<PathBuf>) {
+    let mut bytes = vec![0; 4 * KEPT_BYTES];
     while let Ok(count @ 1..) = output.read(&mut bytes).await {
         transcripts.iter().for_each(|it| it.add(&bytes[..count]));
+        // A full disk must not stop a worker.
+        let _ = log.as_ref().map(|path| add_to_log(path, &bytes[..count]));
     }
 }
 
@@ -133,7 +153,7 @@ impl Shell {
         let unfit = |e: io::Error| Fail::unfit("can't run /bin/sh", e.to_string());
         let (mut child, output) = self.start(line, order).map_err(unfit)?;
         let own = Transcript::default();
-        let reader = tokio::spawn(keep_end(output, [own.clone(), self.transcript.clone()]));
+        let reader = tokio::spawn(keep_end(output, [own.clone(), self.transcript.clone()], self.log.clone()));
 
         let Ok(status) = tokio::time::timeout(self.limit, child.wait()).await else {
             self.mark().kill(|role| role == self.role);

@@ -1,16 +1,18 @@
-//! Runs the command and `--settle`, and does the sweep's part of a failure: a second order, a kill, or a failover.
+//! Runs the command and `--settle`, and does the sweep's part of a failure: a second order, a kill, an outage, or a failover.
 
 use crate::Options;
 use crate::baseline::Baseline;
 use crate::bypass::Sockets;
-use crate::data::keys::{Cache, Copy};
+use crate::data::keys::Cache;
+use crate::data::keyspace::{self, Keyspace};
 use crate::data::sql::Sql;
 use crate::judge::Harm;
 use crate::proxy::{LOOK_SOON, Proxy};
 use crate::runs::{Placed, Ran};
 use crate::shell::{ASIDE_VARIABLE, Exit, Shell};
+use crate::situation::Situation;
 use crate::workers::Worker;
-use plait_control::aim::{Case, Client, Failure, Kind, Look, Order, Plan, REQUESTS_MAX};
+use plait_control::aim::{Branch, Case, Client, Failure, Kind, Look, Order, Plan, REQUESTS_MAX};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
@@ -36,7 +38,7 @@ const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
 /// A second run polls if it has sent one request so many times more than usual.
 const POLLS_MIN: usize = 3;
 /// An assignment's program gets this much more time while the replica lags.
-const LAG_ALLOWANCE: Duration = Duration::from_secs(30);
+const LAG_ALLOWANCE: Duration = Duration::from_secs(55);
 /// After a failure, `--settle` gets so many attempts, as cron would run it again.
 const SETTLE_ATTEMPTS: usize = 3;
 
@@ -57,6 +59,10 @@ impl Fault {
     pub fn last(self) -> Failure {
         self.sequel.unwrap_or(self.case).failure
     }
+
+    pub fn situation(self) -> Situation {
+        Situation::of_failure(self.case.branch, self.last())
+    }
 }
 
 pub(crate) struct Stage<'a> {
@@ -76,7 +82,10 @@ pub(crate) struct Stage<'a> {
 /// The state that a run shares with the part that makes its failure.
 struct Scene<'a> {
     orders: &'a [u64],
+    situation: Situation,
     baseline: &'a Baseline,
+    /// The cache before the run.
+    keys: &'a Keyspace,
     /// Runs the command.
     shell: Shell,
     /// It is just before the doors begin the run, so that no request of the command seems to come after its end.
@@ -166,7 +175,9 @@ impl Stage<'_> {
     fn allowance(&self, failure: Failure, baseline: &Baseline) -> Duration {
         match failure {
             Failure::AnswerLate => self.options.late_by,
-            Failure::Race | Failure::FailoverRace => self.hold_max(baseline),
+            // A retry may pause for as long again.
+            Failure::Outage => 2 * self.options.late_by,
+            _ if failure.is_race() => self.hold_max(baseline),
             Failure::StaleRead if self.options.rubric.is_some() => LAG_ALLOWANCE,
             _ => Duration::ZERO,
         }
@@ -210,9 +221,12 @@ impl Stage<'_> {
     }
 
     /// No connection that has seen the newer data, or the data in between, stays open.
-    async fn fail_over(&self, copy: &Copy) -> Res<()> {
+    async fn fail_over(&self, copy: &Keyspace) -> Res<()> {
         self.proxy.order(Order::FailOver).await?;
-        Cache::new(self.ctx).restore(copy).await?;
+
+        let mut cache = Cache::new(self.ctx);
+        let now = keyspace::copy(&mut cache, copy).await?;
+        keyspace::restore(&mut cache, copy, &now, |_| false).await?;
         self.proxy.order(Order::FailOver).await.map(drop)
     }
 
@@ -231,11 +245,11 @@ impl Stage<'_> {
     }
 
     /// Acts when the doors hold the case's request. `copy` is the cache from before the run.
-    async fn intervene(&self, scene: &Scene<'_>, fault: Fault, copy: Option<Copy>) -> Res<()> {
+    async fn intervene(&self, scene: &Scene<'_>, fault: Fault, copy: Option<Keyspace>) -> Res<()> {
         let failure = fault.last();
         let is_held = async || self.watch(|look| look.is_held, || scene.is_over.get()).await;
         if !(failure.is_race()
-            || matches!(failure, Failure::Crash | Failure::WriteLost | Failure::CommitLate))
+            || matches!(failure, Failure::Crash | Failure::WriteLost | Failure::CommitLate | Failure::Outage))
             || !is_held().await?
         {
             return Ok(());
@@ -250,10 +264,15 @@ impl Stage<'_> {
                 let _ = worker.await_start(&self.proxy).await;
             }
             (Failure::WriteLost, _) => {
-                let copy = Cache::new(self.ctx).copy().await?;
+                let copy = keyspace::copy(&mut Cache::new(self.ctx), scene.keys).await?;
                 self.proxy.order(Order::Release).await?;
                 is_held().await?;
                 self.fail_over(&copy).await?;
+            }
+            (Failure::Outage, _) => {
+                let ends = Instant::now() + self.options.late_by;
+                let has_given_up = || scene.has_command_ended.get() && !scene.baseline.has_queue;
+                self.watch(|_| Instant::now() >= ends || has_given_up(), || scene.is_over.get()).await?;
             }
             (Failure::CommitLate, _) => {
                 // A write of the retry releases the commit. This is for an application that sends none.
@@ -293,11 +312,12 @@ impl Stage<'_> {
 
             let is_whole = fault.is_none()
                 && baseline
-                    .usual
+                    .usual_in(scene.situation)
                     .counted(&ran.requests)
                     .all(|(_, found, usual)| found >= usual * ran.successes());
-            let is_hopeless =
-                !baseline.works_later || ran.successes() == 0 || began.elapsed() > baseline.short_wait;
+            let may_come =
+                if scene.situation == Situation::USUAL { baseline.works_later } else { baseline.has_queue };
+            let is_hopeless = !may_come || ran.successes() == 0 || began.elapsed() > baseline.short_wait;
             if is_whole || is_hopeless || !ran.is_quiet {
                 return Ok(());
             }
@@ -317,7 +337,8 @@ impl Stage<'_> {
     }
 
     async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>) -> Res<Ran> {
-        let (mut ran, began) = (Ran::default(), scene.began);
+        let began = scene.began;
+        let mut ran = Ran { branch: scene.situation.branch, ..Ran::default() };
         ran.sockets = (!scene.baseline.is_known()).then(|| Sockets::now(self.ctx)).transpose()?;
         for order in scene.orders.iter().take(if fault.is_some() { 1 } else { usize::MAX }) {
             ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
@@ -344,14 +365,21 @@ impl Stage<'_> {
     }
 
     /// Runs the command for each order: in a race, or one after the other. The run stays open at the doors.
-    pub async fn perform(&self, orders: &[u64], fault: Option<Fault>, baseline: &Baseline) -> Res<Ran> {
+    pub async fn perform(
+        &self,
+        branch: Branch,
+        orders: &[u64],
+        fault: Option<Fault>,
+        baseline: &Baseline,
+        keys: &Keyspace,
+    ) -> Res<Ran> {
         let failure = fault.map(Fault::last);
         let mut shell = self.shell.in_role(COMMAND);
         shell.limit += failure.map(|it| self.allowance(it, baseline)).unwrap_or_default();
         shell.transcript.clear();
 
         let copy = if failure == Some(Failure::FailoverRace) {
-            Some(Cache::new(self.ctx).copy().await?)
+            Some(keyspace::copy(&mut Cache::new(self.ctx), keys).await?)
         } else {
             None
         };
@@ -364,7 +392,9 @@ impl Stage<'_> {
         };
         let scene = Scene {
             orders,
+            situation: Situation::of(branch, orders),
             baseline,
+            keys,
             shell,
             began: Instant::now(),
             has_command_ended: Cell::new(false),
@@ -375,9 +405,15 @@ impl Stage<'_> {
         self.proxy.begin(plan).await?;
 
         let act = async { self.act(&scene, fault).await.inspect(|_| scene.is_over.set(true)) };
-        match fault {
-            Some(fault) => tokio::try_join!(act, self.intervene(&scene, fault, copy)).map(|(ran, ())| ran),
-            None => act.await,
+        let Some(fault) = fault else { return act.await };
+        let (mut ran, ()) = tokio::try_join!(act, self.intervene(&scene, fault, copy))?;
+
+        // A worker's request may be held so late that the second order begins only after the last look for it.
+        if let Some(second) = scene.second.lock().await.take() {
+            ran.orders.push(second);
+            ran.is_quiet = self.await_quiet(baseline.quiet_after_fault).await?;
+            ran.requests = self.proxy.read().await?.requests;
         }
+        Ok(ran)
     }
 }

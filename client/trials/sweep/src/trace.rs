@@ -44,7 +44,7 @@ pub(crate) fn writes_to(request: &Request, store: &Store, naming: &Naming) -> bo
 }
 
 /// What the runs without a fault agree on.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct Usual {
     /// The rows that are an order's own. It is empty if the command stores no name.
     pub copies: Copies,

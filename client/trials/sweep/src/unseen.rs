@@ -1,9 +1,13 @@
 //! Names what a sweep has not seen or not tried, each with the option that helps.
 
+use crate::branches::OWN_WRITES_MAX;
+use crate::cases::{Fate, IS_KNOWN, Tried};
 use crate::peers::{self, Seen};
 use crate::runs::Runner;
+use crate::situation::Situation;
 use crate::trace::code;
-use plait_control::aim::{Client, Kind, Service, is_one_step};
+use crate::verdict::said;
+use plait_control::aim::{Branch, Client, Failure, Kind, Service, is_one_step};
 use plait_control::cluster::Cluster;
 use plait_control::fail::Res;
 use plait_control::ports::BLOCK;
@@ -20,19 +24,32 @@ pub(crate) struct Unseen {
 }
 
 /// What the sweep has not tried. `window` is the time for which it has awaited requests after a run.
-fn outside(runner: &Runner<'_>, window: Duration) -> Vec<String> {
+fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String> {
     let (options, baseline) = (runner.options, &runner.baseline);
+    let repeat = Situation::REPEATED.name();
+    let why_no_repeat = baseline.repeated.as_ref().and_then(|it| it.as_ref().err());
+    let is_partly_tried = |failure: Failure| {
+        let fates = || cases.iter().filter(|it| it.case.failure == failure).map(|it| it.fate);
+        fates().any(|fate| fate == Fate::LeftOut) && fates().any(|fate| fate != Fate::LeftOut)
+    };
+
     let parts = [
-        (!runner.judges_races(), "races, which need a check".to_owned()),
+        (!runner.judges_races(), format!("two orders at once, and {repeat}, which need a check")),
+        (why_no_repeat.is_some(), format!("{repeat}, because {}", why_no_repeat.unwrap_or(&""))),
+        (!options.reset, "the first order (--reset)".to_owned()),
+        (
+            options.reset && !baseline.branches.contains_key(&Branch::First),
+            "the first order, which is tried only at writes of its own".to_owned(),
+        ),
+        (
+            is_partly_tried(Failure::AnswerLate) || is_partly_tried(Failure::Outage),
+            "late answers and outages at each request (--all)".to_owned(),
+        ),
         (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
         (!options.late_commits, "commits that land after a retry has begun (--late-commits)".to_owned()),
         (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
         (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
-        (
-            baseline.warming_writes > 0,
-            format!("{} of the first run only", counted(baseline.warming_writes as u64, "write")),
-        ),
-        (true, format!("time-outs over {} (--late-by)", span(options.late_by))),
+        (true, format!("time-outs and outages over {} (--late-by)", span(options.late_by))),
         (true, format!("work after a pause of {} (--settle)", span(window))),
         (
             runner.connections.contains(&Seen::Forbidden),
@@ -44,16 +61,18 @@ fn outside(runner: &Runner<'_>, window: Duration) -> Vec<String> {
             "the other servers of a process that the sweep has not started (--worker)".to_owned(),
         ),
         (!runner.has_rules() && !runner.gauge.reads_files(), "the files, which were not read".to_owned()),
-        (true, "faults of files, and two failures at once".to_owned()),
+        (true, "faults of files, a fault in a repeated order, and two faults at once".to_owned()),
     ];
     parts.into_iter().filter(|(applies, _)| *applies).map(|(_, part)| part).collect()
 }
 
 impl Unseen {
-    pub async fn of(runner: &mut Runner<'_>) -> Res<Unseen> {
-        let mut unseen = Unseen { outside: outside(runner, runner.window().await?), ..Unseen::default() };
+    pub async fn of(runner: &mut Runner<'_>, cases: &[Tried]) -> Res<Unseen> {
+        let mut unseen =
+            Unseen { outside: outside(runner, cases, runner.window().await?), ..Unseen::default() };
         unseen.outside.extend(runner.subject.accepted.ignored().iter().map(|it| format!("{it} (ignored)")));
-        unseen.add_strays(runner);
+        unseen.add_known(runner, cases);
+        unseen.add_open_writes(runner);
         if runner.options.rubric.is_some() {
             return Ok(unseen);
         }
@@ -69,16 +88,34 @@ impl Unseen {
         Ok(unseen)
     }
 
-    fn add_strays(&mut self, runner: &Runner<'_>) {
-        let writes =
-            || runner.strays.seen.values().map(|(write, _)| write).filter(|it| !runner.is_left_out(it));
-        if let Some(write) = writes().next() {
-            self.doubts.push(format!(
-                "no case has failed {}, such as {}, which came late or only in some runs; let --before make the runs alike, or --settle wait longer",
-                counted(writes().count() as u64, "write"),
-                code(&write.shape)
-            ));
+    fn add_known(&mut self, runner: &Runner<'_>, cases: &[Tried]) {
+        let known: Vec<&Tried> = cases.iter().filter(|tried| tried.why == IS_KNOWN).collect();
+        if let Some(first) = known.first() {
+            let count = counted(known.len() as u64, "case");
+            self.caveats += &format!("; known findings leave out {count}");
+            self.outside
+                .push(format!("{count} of known findings, such as when {}", said(&runner.baseline, first)));
         }
+    }
+
+    fn add_open_writes(&mut self, runner: &Runner<'_>) {
+        let open = runner.open_writes();
+        let Some((write, times)) = open.iter().max_by_key(|(_, times)| *times) else { return };
+
+        let is_of_first = *times == 1 && runner.baseline.first_keys.contains(&write.key);
+        let why = match runner.options.reset {
+            _ if !is_of_first => {
+                "came late or only in some runs; let --before make the runs alike, or --settle wait longer"
+                    .to_owned()
+            }
+            false => "only the first order has sent; with --reset, that order gets faults too".to_owned(),
+            true => format!(
+                "only the first order has sent; --reset can't repeat that order if it changes a table's definition, \
+                 if a process remembers it, or if it has more than {OWN_WRITES_MAX} such writes"
+            ),
+        };
+        let writes = counted(open.len() as u64, "write");
+        self.doubts.push(format!("no case has failed {writes}, such as {}, which {why}", code(&write.shape)));
     }
 
     fn add_services(&mut self, runner: &Runner<'_>) {

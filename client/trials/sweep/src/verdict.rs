@@ -5,6 +5,7 @@ use crate::cases::{Fate, Tried};
 use crate::finding::{self, Finding};
 use crate::review::Group;
 use crate::runs::Runner;
+use crate::situation::Situation;
 use crate::unseen::Unseen;
 use plait_control::aim::Failure;
 use plait_control::fail::Res;
@@ -13,6 +14,7 @@ use plait_trial::preset::SCHEMA;
 use plait_trial::{Ended, Trial, Verdict};
 use serde::Serialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// The numbers of cases. `tried` includes `harmful`, `unconfirmed` and `differing`.
 #[derive(Debug, Clone, Copy, Serialize)]
@@ -24,6 +26,12 @@ pub struct Counts {
     pub left_out: u64,
     pub not_reached: u64,
     pub not_tried: u64,
+}
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Harmless {
+    pub situation: &'static str,
+    pub faults: Vec<Failure>,
 }
 
 pub struct Swept {
@@ -39,13 +47,17 @@ pub struct Swept {
     pub differences: Vec<Group>,
     /// The columns whose values differ without a fault, and the data of the idle application.
     pub varying: Vec<String>,
-    /// The failures that this sweep does not make.
+    /// Each situation that was tried, with the faults that have shown no harm in it.
+    pub harmless: Vec<Harmless>,
+    /// The situations and faults that were not tried.
     pub outside: String,
 }
 
 /// A case as a clause, or its name if it has no request.
 pub(crate) fn said(baseline: &Baseline, tried: &Tried) -> String {
-    let clause = |at: usize| finding::clause(tried.case.failure, &baseline.requests[at]);
+    let clause = |at: usize| {
+        finding::clause(tried.case.failure, baseline.request(at)) + finding::in_branch(tried.case.branch)
+    };
     tried.request.map_or_else(|| tried.case.to_string(), clause)
 }
 
@@ -78,6 +90,45 @@ fn doubts_of_cases(trial: &Trial, baseline: &Baseline, cases: &[Tried], groups: 
     doubts
 }
 
+/// The faults of which some case was tried, and none has left a harm or a doubt.
+fn harmless(cases: &[Tried], groups: &[Group]) -> Vec<Harmless> {
+    let is_open = |tried: &Tried| match tried.fate {
+        Fate::Sound | Fate::Unconfirmed | Fate::LeftOut => false,
+        Fate::Differs => groups.iter().any(|it| it.is_open() && it.cases.contains(&tried.case.to_string())),
+        Fate::Harmful | Fate::NotReached | Fate::NeedsGalera | Fate::OutOfTime => true,
+    };
+
+    let mut situations: BTreeMap<Situation, BTreeMap<Failure, bool>> = BTreeMap::new();
+    for tried in cases.iter().filter(|tried| tried.fate != Fate::LeftOut) {
+        let faults =
+            situations.entry(Situation::of_failure(tried.case.branch, tried.case.failure)).or_default();
+        *faults.entry(tried.case.failure).or_default() |= is_open(tried);
+    }
+
+    let of_situation = |(situation, mut faults): (Situation, BTreeMap<Failure, bool>)| {
+        faults.retain(|_, is_open| !*is_open);
+        (!faults.is_empty())
+            .then(|| Harmless { situation: situation.name(), faults: faults.into_keys().collect() })
+    };
+    situations.into_iter().filter_map(of_situation).collect()
+}
+
+/// The sentence of a valid verdict.
+fn claim(runner: &Runner<'_>, tried: u64, harmless: &[Harmless]) -> String {
+    let found = match (runner.subject.orders.is_some(), runner.options.has_checks()) {
+        (true, true) => "no order was lost or doubled, and each check held,",
+        (true, false) => "no order was lost or doubled",
+        (false, true) => "each check held",
+        (false, false) => "no harm was found",
+    };
+
+    let mut names: Vec<&str> = harmless.iter().map(|it| it.situation).collect();
+    let last = names.pop().unwrap_or("no situation");
+    let situations =
+        if names.is_empty() { last.to_owned() } else { format!("{} and {last}", names.join(", ")) };
+    format!("{found} in {}, which tried {situations}", counted(tried, "case"))
+}
+
 /// Writes the verdict and the report.
 pub(crate) async fn finish(
     trial: &Trial,
@@ -86,7 +137,7 @@ pub(crate) async fn finish(
     differences: Vec<Group>,
     mut doubts: Vec<String>,
 ) -> Res<Swept> {
-    let unseen = Unseen::of(runner).await?;
+    let unseen = Unseen::of(runner, cases).await?;
     let (options, baseline) = (runner.options, &runner.baseline);
     let of = |fates: &[Fate]| cases.iter().filter(|tried| fates.contains(&tried.fate)).count() as u64;
     let counts = Counts {
@@ -99,7 +150,10 @@ pub(crate) async fn finish(
         not_tried: of(&[Fate::OutOfTime, Fate::NeedsGalera]),
     };
     let findings = finding::findings(&trial.ctx, options, baseline, cases);
-    let unconfirmed = cases.iter().filter(|tried| tried.fate == Fate::Unconfirmed);
+    let unconfirmed = cases.iter().filter(|tried| {
+        tried.fate == Fate::Unconfirmed
+            || tried.fate == Fate::Differs && runner.is_stored_unconfirmed(&tried.runs[0])
+    });
     let unconfirmed: Vec<String> = unconfirmed.map(|tried| said(baseline, tried)).collect();
     let stored_late = cases.iter().filter(|tried| tried.is_late && tried.fate == Fate::Sound);
     let stored_late: Vec<String> = stored_late.map(|tried| said(baseline, tried)).collect();
@@ -110,32 +164,26 @@ pub(crate) async fn finish(
         .chain(background.rows.iter().map(|(store, _)| format!("a row of {}", store.rows())))
         .collect();
 
-    let kept = match (runner.subject.orders.is_some(), options.has_checks()) {
-        (true, true) => "no order was lost or doubled, and each check held",
-        (true, false) => "no order was lost or doubled",
-        (false, true) => "each check held",
-        (false, false) => "no write was lost or doubled",
-    };
+    let harmless = harmless(cases, &differences);
     let outside = unseen.outside.join("; ");
     doubts.extend(unseen.doubts);
     doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(&baseline.requests, cases)));
     doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {
-        kept: format!("in {} {kept}{}", counted(counts.tried, "case"), unseen.caveats),
+        kept: claim(runner, counts.tried, &harmless) + &unseen.caveats,
         violations: findings.iter().map(violation).collect(),
         doubts,
     };
 
     let recorded = baseline
-        .requests
-        .iter()
+        .recorded()
         .map(|it| json!({ "service": it.service, "shape": it.shape, "nth": it.nth, "kind": it.kind, "commits": it.subject }));
     let each = cases.iter().map(|it| {
-        json!({ "case": it.case.to_string(), "request": it.request, "failure": it.case.failure, "fate": it.fate, "why": it.why })
+        json!({ "case": it.case.to_string(), "request": it.request, "failure": it.case.failure, "branch": it.case.branch, "fate": it.fate, "why": it.why })
     });
     let own = json!({
-        "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "outside": outside, "failures": Failure::SWEPT,
+        "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "harmless": harmless, "outside": outside, "failures": Failure::SWEPT,
         "usual": usual, "varying": varying, "differences": differences, "stored_late": stored_late, "measuring_s": runner.gauge.spent.as_secs_f64(),
         "recorded": recorded.collect::<Value>(), "cases": each.collect::<Value>(),
     });
@@ -148,6 +196,7 @@ pub(crate) async fn finish(
         usual,
         varying,
         differences,
+        harmless,
         outside,
     })
 }

@@ -6,8 +6,9 @@ use crate::shell::{Exit, Shell};
 use plait_control::aim::plain;
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::sockets;
-use plait_control::text;
+use plait_control::{home, text};
 use std::cell::{Cell, RefCell};
+use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -48,15 +49,28 @@ async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>, st
 }
 
 impl Worker {
-    pub fn new(shell: &Shell, number: u8, line: &str) -> Worker {
+    /// Its output is kept in the directory `logs`, if there is one.
+    pub fn new(shell: &Shell, number: u8, line: &str, logs: Option<&Path>) -> Res<Worker> {
+        let log = logs.map(|dir| dir.join(format!("worker-{number}.log")));
+        log.iter().try_for_each(|path| home::write(path, ""))?;
+
         let (keeper, ended, connects) = Default::default();
-        Worker {
+        Ok(Worker {
             line: line.to_owned(),
-            shell: shell.in_role(number),
+            shell: Shell { log, ..shell.in_role(number) },
             keeper,
             ended,
             connects,
             starts: Arc::default(),
+        })
+    }
+
+    /// A failure that begins with its name, and points to its output.
+    fn fail(&self, what: &str, why: String) -> Fail {
+        let fail = Fail::state(format!("{} {what}", self.name()), why);
+        match &self.shell.log {
+            Some(log) => fail.next(format!("read its output in {}", log.display())),
+            None => fail,
         }
     }
 
@@ -79,11 +93,10 @@ impl Worker {
         let failure = self.ended.borrow().as_ref().and_then(Exit::failure);
         match failure.or(self.has_quit().then(|| "ended with exit code 0".to_owned())) {
             None => Ok(()),
-            Some(how) => {
-                Err(Fail::state(format!("{} does not keep running", self.name()), format!("it {how}"))
-                    .next("try it with the variables of `plait env`")
-                    .next("give a command that ends when its work is done as --settle"))
-            }
+            Some(how) => Err(self
+                .fail("does not keep running", format!("it {how}"))
+                .next("try it with the variables of `plait env`")
+                .next("give a command that ends when its work is done as --settle")),
         }
     }
 
@@ -103,7 +116,7 @@ impl Worker {
         Ok(())
     }
 
-    fn stop(&self) {
+    pub fn stop(&self) {
         self.shell.mark().kill(|role| role == self.shell.role);
         self.keeper.take();
     }
@@ -126,8 +139,7 @@ impl Worker {
         let limit = text::span(self.shell.limit);
         let why =
             format!("within {limit} (--command-limit) it has neither connected to a proxy nor opened a port");
-        Err(Fail::state(format!("{} does not start", self.name()), why)
-            .next("let it connect as `plait env` says"))
+        Err(self.fail("does not start", why).next("let it connect as `plait env` says"))
     }
 }
 

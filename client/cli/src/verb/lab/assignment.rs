@@ -1,5 +1,6 @@
 //! Hands out an assignment's starter program, and grades a solution with a sweep on a private cluster.
 
+use super::starvation;
 use super::{LabVerb, show_hints, width};
 use crate::cli::Ctx;
 use crate::say;
@@ -21,6 +22,7 @@ use serde_json::json;
 use std::io::{ErrorKind, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// The longest time for one run of the program, and for its worker to catch up, at a timing scale of 1.
@@ -186,7 +188,14 @@ fn options(assignment: &Assignment, args: &GradeArgs, transcript: Transcript) ->
         time_limit: Some(TIME_LIMIT * scale),
         command_limit: args.command_limit.unwrap_or(COMMAND_LIMIT * scale),
         junit: args.junit.clone(),
-        rubric: Some(Rubric { faults, twice: task.twice, rules: rules(assignment), transcript, repeat }),
+        rubric: Some(Rubric {
+            faults,
+            twice: task.twice,
+            rules: rules(assignment),
+            transcript,
+            repeat,
+            ..Rubric::default()
+        }),
         ..Options::default()
     })
 }
@@ -284,13 +293,17 @@ pub(super) async fn grade(ctx: &Ctx, args: &GradeArgs, labs: Option<&Path>) -> R
     step.done("");
 
     let (passed, reason) = outcome(&swept);
+    let has_timed_out = options.rubric.as_ref().is_some_and(|it| it.has_timed_out.load(Ordering::Relaxed));
+    if !passed && has_timed_out && starvation::is_starved(timing_scale(args.timing_scale)) {
+        return Ok(starvation::tell(ctx, &assignment.id, &reason));
+    }
     plait_labs::keep_grade(&ctx.control(), &assignment, passed, &reason)?;
 
     let finding = swept.as_ref().ok().and_then(|swept| swept.findings.first());
     let cases = swept.as_ref().map_or(0, |swept| swept.counts.tried);
     let output = finding.map_or_else(|| transcript.lines(), |it| it.output.clone());
     let document = json!({
-        "id": assignment.id, "passed": passed, "reason": reason, "cases": cases, "finding": finding, "output": output,
+        "id": assignment.id, "passed": passed, "verdict": if passed { "valid" } else { "invalid" }, "reason": reason, "cases": cases, "finding": finding, "output": output,
     });
     ctx.say.result("lab-grade", document, || {
         let (sign, word) = if passed { (ctx.say.tick(), "Passed") } else { (ctx.say.cross(), "Not passed") };

@@ -6,6 +6,7 @@ use sha1::{Digest, Sha1};
 
 /// So much of a script's hash is its name.
 const SCRIPT_NAME_CHARS: usize = 8;
+const PLAIN_WORD_BYTES_MAX: usize = 16;
 
 /// The commands that Redis 7 to 8 and Valkey refuse on a replica, without those of modules.
 pub(crate) const CACHE_WRITES: &str = "APPEND BITFIELD BITOP BLMOVE BLMPOP BLPOP BRPOP BRPOPLPUSH BZMPOP BZPOPMAX BZPOPMIN COPY DECR \
@@ -67,6 +68,18 @@ fn change(name: &str) -> Change {
     lists.into_iter().find(|(names, _)| is_among(names, name)).map_or(Change::Opaque, |(_, change)| change)
 }
 
+/// Hashes the arguments that are short words in one case. Ids, times and texts are not.
+fn plain_words(arguments: &[&[u8]]) -> u32 {
+    let is_in = |word: &[u8], is_letter: fn(&u8) -> bool| word.iter().all(|it| is_letter(it) || *it == b'_');
+    let is_plain = |word: &&&[u8]| {
+        (1..=PLAIN_WORD_BYTES_MAX).contains(&word.len())
+            && (is_in(word, u8::is_ascii_lowercase) || is_in(word, u8::is_ascii_uppercase))
+    };
+
+    let words: Vec<_> = arguments.iter().filter(is_plain).map(|word| String::from_utf8_lossy(word)).collect();
+    super::hash(Service::Cache, &words.join(" "))
+}
+
 pub(crate) fn of_command(words: &[&[u8]]) -> Request {
     let word = |at: usize| words.get(at).copied().unwrap_or_default();
     let text = |at: usize| String::from_utf8_lossy(word(at)).into_owned();
@@ -96,6 +109,9 @@ pub(crate) fn of_command(words: &[&[u8]]) -> Request {
 
     let mut request = request(Service::Cache, shape.trim_end(), kind);
     (request.verb, request.name, request.script) = (name.replace("EVALSHA", "EVAL"), key, script);
+    if request.script.is_some() {
+        request.script_words = plain_words(words.get(2..).unwrap_or_default());
+    }
     (request.is_poll, request.ends_transaction) = (is_among(BLOCKING, &name), kind == Kind::Commit);
     if kind == Kind::Write {
         (request.change, request.targets) = (change(&name), written_keys(&name, words));

@@ -19,7 +19,7 @@ use tokio::time::Instant;
 /// The replica catches up so long after its first stale answer.
 const LAG: Duration = Duration::from_secs(1);
 /// A long lag lasts for this time, and for so many stale answers.
-const LONG_LAG: Duration = Duration::from_secs(15);
+const LONG_LAG: Duration = Duration::from_secs(40);
 const LONG_LAG_READS: u32 = 4;
 /// A login begins with the client's capabilities and character set. They decide the form of each answer.
 const LOGIN_HEAD_BYTES: usize = 32;

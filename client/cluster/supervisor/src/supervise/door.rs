@@ -26,7 +26,7 @@ use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use plait_wire::mysql::follow::packet_bytes;
 use routes::Routes;
 use std::cell::{Cell, RefCell};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Poll;
@@ -78,31 +78,32 @@ struct Open {
     takes_tls: Cell<bool>,
 }
 
+fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
+    let listener = std::net::TcpListener::bind(address)?;
+    listener.set_nonblocking(true)?;
+    TcpListener::from_std(listener)
+}
+
 /// Listens on all forwarding doors of the cluster.
 pub(super) fn bind(block: Block, addresses: &[Ipv4Addr]) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
         Kind::Served => None,
     });
-    let bind = |address: Ipv4Addr, port: u16| {
-        let listener = std::net::TcpListener::bind((address, port))?;
-        listener.set_nonblocking(true)?;
-        TcpListener::from_std(listener)
-    };
     passages
         .map(|passage| {
             let reader = std::ptr::eq(passage.to, &doors::SQL).then(|| block.reader());
             let ports = [block.front(passage.door)].into_iter().chain(reader);
             let places = ports.flat_map(|port| addresses.iter().map(move |address| (*address, port)));
             let listeners = places.map(|(address, port)| {
-                bind(address, port).map_err(|_| block.refusal(passage.door.title, port))
+                listen((address, port).into()).map_err(|_| block.refusal(passage.door.title, port))
             });
             Ok((passage, listeners.collect::<Res<_>>()?))
         })
         .collect()
 }
 
-pub(super) async fn run(supervisor: Supervisor, passage: Passage, listeners: Vec<TcpListener>) {
+pub(super) async fn run(supervisor: Supervisor, passage: Passage, mut listeners: Vec<TcpListener>) {
     let routes = watch::Sender::new(Routes::new(std::ptr::eq(passage.to, &doors::CACHE)));
     let door = Rc::new(Open {
         supervisor,
@@ -126,7 +127,14 @@ pub(super) async fn run(supervisor: Supervisor, passage: Passage, listeners: Vec
                 .find(Poll::is_ready)
                 .unwrap_or(Poll::Pending)
         };
-        match std::future::poll_fn(accept).await {
+        let accepted = tokio::select! {
+            accepted = std::future::poll_fn(accept) => accepted,
+            () = door.supervisor.aims.taps.until_away(door.service(), true) => {
+                listeners = door.close_for_outage(listeners).await;
+                continue;
+            }
+        };
+        match accepted {
             Ok((client, _)) => {
                 let door = Rc::clone(&door);
                 spawn_local(async move {

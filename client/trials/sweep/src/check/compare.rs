@@ -36,6 +36,11 @@ impl Difference {
         Difference { with_values, ..Difference::new(column, format!("{column} has an unusual value")) }
     }
 
+    /// A difference of whole rows is larger than one of a sum, and that is larger than one of a value.
+    pub fn size(&self) -> u8 {
+        u8::from(self.is_amount) + u8::from(self.column.name.is_empty())
+    }
+
     pub fn clause(&self, has_values: bool) -> &str {
         self.with_values.as_ref().filter(|_| has_values).unwrap_or(&self.clause)
     }
@@ -69,7 +74,7 @@ pub(super) struct Comparison<'a> {
 }
 
 impl Comparison<'_> {
-    fn amount(&self, column: &Column, aspect: Aspect) -> Amount {
+    pub fn amount(&self, column: &Column, aspect: Aspect) -> Amount {
         self.found.amount(&(column.clone(), aspect))
     }
 
@@ -79,7 +84,7 @@ impl Comparison<'_> {
     }
 
     fn is_compared(&self, column: &Column) -> bool {
-        !(self.ignores)(column) && !self.facts.clocks.contains(column)
+        !(self.ignores)(column)
     }
 
     /// The clause for an amount that is outside those of the references.
@@ -101,7 +106,7 @@ impl Comparison<'_> {
         Some(Difference::of_amount(&rows, clause?))
     }
 
-    fn is_stepped(&self, column: &Column) -> bool {
+    pub fn is_stepped(&self, column: &Column) -> bool {
         let steps = Aspect::Count(Role::Step);
         self.amount(column, steps) > 0 || self.facts.range(column, steps).1 > 0
     }
@@ -186,7 +191,7 @@ impl Comparison<'_> {
 
     fn is_partly_ignored(&self, store: &Store) -> bool {
         let all = self.found.values.keys().chain(self.facts.values.keys()).map(|cell| &cell.0);
-        all.filter(|it| it.store == *store).any(|it| (self.ignores)(it) || self.facts.clocks.contains(it))
+        all.filter(|it| it.store == *store).any(|it| (self.ignores)(it))
     }
 
     /// The plainest fact of one column that is broken.
@@ -238,6 +243,17 @@ impl Comparison<'_> {
         }
     }
 
+    /// Adds a difference for each store that has its usual values, but in other rows.
+    fn add_pairs(&self, differences: &mut Vec<Difference>) {
+        for [(first, _), (second, _)] in self.facts.pairs.broken(self.found) {
+            let is_told = differences.iter().any(|it| it.column.store == first.store);
+            if !is_told && self.is_compared(first) && self.is_compared(second) {
+                let clause = format!("{second} and {first} do not stand together as usual");
+                differences.push(Difference::new(second, clause));
+            }
+        }
+    }
+
     /// The difference if the usual changes have gone to other rows.
     fn other_rows(&self, column: &Column) -> Option<Difference> {
         let other = self
@@ -259,6 +275,7 @@ impl Comparison<'_> {
         }
 
         self.add_relations(&mut differences);
+        self.add_pairs(&mut differences);
         differences
             .extend(self.successes().map(|clause| Difference::of_amount(&Store::default().rows(), clause)));
         differences

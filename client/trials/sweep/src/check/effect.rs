@@ -1,19 +1,20 @@
 //! The *effect* of a run is all that it has changed, column by column.
 
+use super::clocks::{Clocks, NOW, Time};
 use super::recording::Run;
 use super::value::{Amount, Leaves, ONE, Value, amount, instant, shortened, signed};
-use plait_control::aim::plain;
+use crate::situation::Situation;
+use plait_control::aim::{Branch, plain};
 use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::rc::Rc;
 
 /// The name under which the keys of changed rows are compared.
 pub(super) const WHICH_ROW: &str = "(row)";
 /// The name of the total size of a store's steps. It is steady if each order counts in one of several columns or fields.
 pub(super) const ALL_STEPS: &str = "(all steps)";
-/// Clocks are rounded, so a time may be so many seconds outside its run.
-pub(super) const CLOCK_SLACK: i64 = 2;
-const TIME: &str = "<time>";
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Area {
@@ -73,13 +74,17 @@ pub(super) type Cell = (Column, Role);
 pub(super) type Measure = (Column, Aspect);
 /// Values, each with the number of times that it occurs.
 pub(super) type Bag = BTreeMap<Value, usize>;
+/// The values that stand together in one row, or in one element of a JSON array.
+pub(super) type Tuple = BTreeMap<Cell, Value>;
 
 /// What is known of a run besides its changes.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Setting {
     /// An order's name is this mark, its number and an `x`.
     pub mark: String,
     pub orders: Vec<u64>,
+    #[serde(default)]
+    pub branch: Branch,
     pub acknowledged: usize,
     /// Its beginning and its end, in seconds since 1970.
     pub clock: (i64, i64),
@@ -87,14 +92,15 @@ pub(crate) struct Setting {
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Effect {
-    pub orders: usize,
+    pub situation: Situation,
     pub acknowledged: usize,
-    /// What it was made from, if the sweep is recorded.
-    pub source: Option<Run>,
-    pub(super) clock: (i64, i64),
+    /// What it was made from.
+    pub source: Rc<Run>,
     pub(super) amounts: BTreeMap<Measure, Amount>,
     pub(super) values: BTreeMap<Cell, Bag>,
-    /// The columns in which an earlier time has become that of the run. They are in neither map.
+    pub(super) tuples: Vec<Tuple>,
+    /// The columns in which an earlier time has been renewed as usual. That is noted nowhere else, because two runs within
+    /// one second write the same time.
     pub(super) touched: BTreeSet<Column>,
 }
 
@@ -127,11 +133,6 @@ impl fmt::Display for Column {
 }
 
 impl Setting {
-    fn is_now(&self, value: &Value) -> bool {
-        let (began, ended) = self.clock;
-        instant(value, began).is_some_and(|it| (began - CLOCK_SLACK..=ended + CLOCK_SLACK).contains(&it))
-    }
-
     /// Replaces the names of orders by symbols.
     fn masked(&self, text: &str) -> String {
         let lower = text.to_ascii_lowercase();
@@ -157,7 +158,11 @@ fn leaves(row: Option<&Row>) -> BTreeMap<(String, String), Value> {
 
 struct Summing<'a> {
     setting: &'a Setting,
+    clocks: &'a Clocks,
     effect: Effect,
+    /// The tuples of the present row, each by the place of its element, and the place that is being read.
+    tuples: BTreeMap<String, Tuple>,
+    element: String,
     /// The sums of each column's steps upwards and downwards.
     ways: BTreeMap<Column, [Amount; 2]>,
 }
@@ -170,14 +175,30 @@ impl Summing<'_> {
 
     fn note(&mut self, column: &Column, role: Role, value: Option<&str>) {
         let value = value.map(|text| self.setting.masked(text));
+        self.tuples.entry(self.element.clone()).or_default().insert((column.clone(), role), value.clone());
         *self.effect.values.entry((column.clone(), role)).or_default().entry(value).or_default() += 1;
         self.add(column, Aspect::Count(role), ONE);
     }
 
+    fn note_time(&mut self, column: &Column, role: Role, time: &Time) {
+        self.note(column, role, Some(&time.symbol()));
+        if time.seconds != 0 {
+            self.add(column, Aspect::Sum, Amount::from(time.seconds) * ONE);
+        }
+    }
+
+    /// Notes that the next values are from this place in a JSON document, or from none.
+    fn enter(&mut self, place: &str) {
+        place[..place.rfind(']').unwrap_or(0)].clone_into(&mut self.element);
+    }
+
     fn come_or_go(&mut self, column: &Column, role: Role, value: &Value) {
         let is_gone = role == Role::Removed;
-        if self.setting.is_now(value) || is_gone && instant(value, self.setting.clock.0).is_some() {
-            return self.note(column, role, Some(TIME));
+        if is_gone && instant(value, self.setting.clock.0).is_some() {
+            return self.note(column, role, Some(NOW));
+        }
+        if let Some(time) = self.clocks.time(column, value, self.setting.clock) {
+            return self.note_time(column, role, &time);
         }
 
         self.note(column, role, value.as_deref());
@@ -188,12 +209,12 @@ impl Summing<'_> {
 
     /// Returns false if only time has passed.
     fn change(&mut self, column: &Column, old: &Value, new: &Value) -> bool {
-        if self.setting.is_now(new) {
-            if instant(old, self.setting.clock.0).is_some() {
+        if let Some(time) = self.clocks.time(column, new, self.setting.clock) {
+            if time.is_usual && instant(old, self.setting.clock.0).is_some() {
                 self.effect.touched.insert(column.clone());
                 return false;
             }
-            self.note(column, Role::Changed, Some(TIME));
+            self.note_time(column, Role::Changed, &time);
             return true;
         }
 
@@ -220,6 +241,7 @@ impl Summing<'_> {
         let mut is_changed = false;
 
         for (leaf, value) in leaves(new.as_ref()) {
+            self.enter(&leaf.1);
             match gone.remove(&leaf) {
                 Some(before) if before == value => {}
                 Some(before) => is_changed |= self.change(&store.column(&leaf.0), &before, &value),
@@ -229,10 +251,12 @@ impl Summing<'_> {
                 }
             }
         }
-        for ((name, _), value) in &gone {
+        for ((name, place), value) in &gone {
+            self.enter(place);
             self.come_or_go(&store.column(name), Role::Removed, value);
         }
 
+        self.enter("");
         if old.is_none() {
             self.add(&store.rows(), Aspect::Sum, ONE);
         } else if new.is_none() {
@@ -241,16 +265,32 @@ impl Summing<'_> {
         } else if is_changed || !gone.is_empty() {
             self.note(&store.column(WHICH_ROW), Role::Changed, Some(key));
         }
+        self.effect.tuples.extend(std::mem::take(&mut self.tuples).into_values());
     }
 }
 
 impl Effect {
-    pub fn of(changes: &[RowChange], setting: &Setting) -> Effect {
-        let Setting { ref orders, acknowledged, clock, .. } = *setting;
-        let effect = Effect { orders: orders.len(), acknowledged, clock, ..Effect::default() };
-        let mut summing = Summing { setting, effect, ways: BTreeMap::new() };
+    pub fn of(run: Run) -> Effect {
+        Effect::summed(&Rc::new(run), &Clocks::default())
+    }
 
-        changes.iter().for_each(|change| summing.row(change));
+    /// The same effect, with distances in place of the times that follow a clock.
+    pub(super) fn with_clocks(&self, clocks: &Clocks) -> Cow<'_, Effect> {
+        if clocks.is_empty() { Cow::Borrowed(self) } else { Cow::Owned(Effect::summed(&self.source, clocks)) }
+    }
+
+    fn summed(source: &Rc<Run>, clocks: &Clocks) -> Effect {
+        let setting = &source.setting;
+        let effect = Effect {
+            situation: Situation::of(setting.branch, &setting.orders),
+            acknowledged: setting.acknowledged,
+            source: source.clone(),
+            ..Effect::default()
+        };
+        let (tuples, element, ways) = Default::default();
+        let mut summing = Summing { setting, clocks, effect, tuples, element, ways };
+
+        source.changes.iter().for_each(|change| summing.row(change));
         for (column, [up, down]) in std::mem::take(&mut summing.ways) {
             summing.add(&column, Aspect::Moved, up.min(down));
             summing.add(&column.store.column(ALL_STEPS), Aspect::Sum, (up - down).abs());

@@ -1,9 +1,9 @@
 //! Learns what all references have in common.
 
-use super::effect::{
-    ALL_STEPS, Aspect, Bag, CLOCK_SLACK, Cell, Column, Effect, Measure, Role, Store, WHICH_ROW,
-};
-use super::value::{Amount, Value, instant, signed};
+use super::effect::{ALL_STEPS, Aspect, Bag, Cell, Column, Effect, Measure, Role, Store, WHICH_ROW};
+use super::pairs::Pairs;
+use super::value::{Amount, Value, signed};
+use crate::situation::Orders;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What holds for a cell's values in each reference that has the cell.
@@ -36,8 +36,7 @@ pub(super) struct Facts {
     pub ranges: BTreeMap<Measure, (Amount, Amount)>,
     pub values: BTreeMap<Cell, Values>,
     pub balances: Vec<Balance>,
-    /// The columns that keep their distance from the clock, as expiry times do. They have no other facts.
-    pub clocks: BTreeSet<Column>,
+    pub pairs: Pairs,
     touched: BTreeSet<Column>,
     /// One of the references. A column that is the same as there breaks no fact of its own.
     pub example: Effect,
@@ -80,21 +79,8 @@ impl Values {
     }
 }
 
-/// True if all values of a cell are times at one distance from their runs.
-fn follows_clock(cell: &Cell, references: &[&Effect]) -> bool {
-    let mut distances = (i64::MIN, i64::MAX);
-    for reference in references {
-        let (began, ended) = reference.clock;
-        for value in reference.bag(cell).keys() {
-            let Some(time) = instant(value, began) else { return false };
-            distances = (distances.0.max(time - ended), distances.1.min(time - began));
-        }
-    }
-    distances.0 <= distances.1.saturating_add(CLOCK_SLACK)
-}
-
 impl Facts {
-    /// The `references` have the same number of orders. Relations between cells must hold in `all`.
+    /// The `references` have the same situation. Relations between cells must hold in `all`.
     pub fn of(references: &[&Effect], all: &[&Effect]) -> Facts {
         let mut facts = Facts {
             acknowledged_max: references.iter().map(|it| it.acknowledged).max().unwrap_or(0),
@@ -114,8 +100,8 @@ impl Facts {
             facts.values.insert(cell.clone(), Values::of(cell, references, all));
         }
 
-        facts.learn_clocks(references);
-        if references.iter().all(|it| it.orders == 1) {
+        facts.pairs = Pairs::of(references, &facts.values);
+        if references.iter().all(|it| it.situation.orders == Orders::One) {
             facts.drop_needless_totals();
         }
         facts.learn_copies(all);
@@ -123,15 +109,9 @@ impl Facts {
         facts
     }
 
-    fn learn_clocks(&mut self, references: &[&Effect]) {
-        let is_clock =
-            |cell: &&Cell| self.constant(&cell.0, Aspect::Sum).is_none() && follows_clock(cell, references);
-        self.clocks = self.values.keys().filter(is_clock).map(|(column, _)| column.clone()).collect();
-    }
-
     /// True if only some orders change this number.
     fn is_alternative(&self, column: &Column) -> bool {
-        matches!(self.range(column, Aspect::Count(Role::Step)), (0, 1..)) && !self.clocks.contains(column)
+        matches!(self.range(column, Aspect::Count(Role::Step)), (0, 1..))
     }
 
     fn drop_needless_totals(&mut self) {
@@ -142,9 +122,7 @@ impl Facts {
     }
 
     fn learn_copies(&mut self, all: &[&Effect]) {
-        let varies = |((column, role), values): &(&Cell, &Values)| {
-            !values.is_constant && *role != Role::Step && !self.clocks.contains(column)
-        };
+        let varies = |((_, role), values): &(&Cell, &Values)| !values.is_constant && *role != Role::Step;
         let cells: Vec<Cell> = self.values.iter().filter(varies).map(|(cell, _)| cell.clone()).collect();
 
         for (cell, values) in self.values.iter_mut().filter(|(cell, _)| cells.contains(cell)) {
@@ -156,9 +134,7 @@ impl Facts {
 
     fn learn_balances(&mut self, all: &[&Effect]) {
         let varies = |(column, aspect): &&Measure| {
-            !matches!(aspect, Aspect::Count(_))
-                && self.constant(column, *aspect).is_none()
-                && !self.clocks.contains(column)
+            !matches!(aspect, Aspect::Count(_)) && self.constant(column, *aspect).is_none()
         };
         let measures: Vec<&Measure> = self.ranges.keys().filter(varies).collect();
 
@@ -175,6 +151,9 @@ impl Facts {
     }
 
     /// Drops the facts of two orders that can only be chance, given those of a `single` one.
+    ///
+    /// Say each order takes one piece of a random product. Two references then change two rows by −1, but two orders
+    /// may as well change one row by −2. So the number of rows and their steps are no facts, and the sum of −2 is.
     pub fn without_chance(mut self, single: &Facts) -> Facts {
         // Two orders that choose their rows at random may meet in one. The sum shows whether both have counted.
         let may_meet = |column: &Column| {
@@ -212,7 +191,7 @@ impl Facts {
             |measure: &Measure| measure.0.name != ALL_STEPS || single.ranges.contains_key(measure);
         self.ranges.retain(|measure, _| is_needed(measure));
         self.balances.retain(|it| it.measures.iter().all(is_needed));
-        self.clocks.clone_from(&single.clocks);
+        self.pairs.keep_those_of(&single.pairs);
         self
     }
 
@@ -267,14 +246,14 @@ impl Facts {
             _ => !self.is_fixed(column, *role),
         };
         let columns = self.values.keys().filter(varies).map(|(column, _)| column);
-        let all: BTreeSet<&Column> = columns.chain(&self.clocks).chain(&self.touched).collect();
+        let all: BTreeSet<&Column> = columns.chain(&self.touched).collect();
         all.into_iter().cloned().collect()
     }
 
     fn explains(&self, (column, role): &Cell, values: &Values) -> bool {
         let is_of_whole_rows = self.ranges.contains_key(&(column.store.rows(), Aspect::Sum));
         match role {
-            _ if column.name == WHICH_ROW || self.clocks.contains(column) => true,
+            _ if column.name == WHICH_ROW => true,
             Role::Step => true,
             Role::Changed if self.is_alternative(column) && self.has_sum(&column.store.column(ALL_STEPS)) => {
                 self.has_only_steps(column)

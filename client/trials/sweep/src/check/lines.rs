@@ -1,6 +1,6 @@
 //! Sums many mismatches up in few lines. Differences that some case has alone are left out of the lines of other cases.
 
-use super::{Column, Difference, FAILS, Mismatch, UNFINISHED};
+use super::{ALMOST_DONE, Column, Difference, FAILS, Mismatch, UNFINISHED};
 use std::collections::BTreeSet;
 
 /// A line without the differences that typing or an editor makes.
@@ -9,15 +9,22 @@ pub(crate) fn normal(line: &str) -> String {
 }
 
 impl Mismatch<'_> {
+    /// The size of the largest difference that a line stands for.
+    pub fn size_of(&self, line: &str) -> u8 {
+        self.covered_by(line).into_iter().map(|at| self.differences[at].size()).max().unwrap_or(0)
+    }
+
     /// The places of the differences that a line stands for. There are none unless all of the line is true of this run.
     pub fn covered_by(&self, line: &str) -> BTreeSet<usize> {
         let line = normal(line) + ";";
         let clause = |it: &Difference, has_values: bool| normal(it.clause(has_values)) + ";";
-        let mut rest = match line.strip_prefix(&normal(self.lead)) {
-            Some(rest) => rest,
-            // What does no harm to an acknowledged order does none to a failed one.
-            None if self.lead == FAILS => &line,
-            None => return BTreeSet::new(),
+        // What does no harm to an acknowledged order does none to a failed one. Release 0.4 words both failures alike.
+        let leads: &[&str] = match self.lead {
+            FAILS | ALMOST_DONE => &[FAILS, ALMOST_DONE, ""],
+            _ => &[self.lead],
+        };
+        let Some(mut rest) = leads.iter().find_map(|lead| line.strip_prefix(&normal(lead))) else {
+            return BTreeSet::new();
         };
 
         // An order that fails earlier leaves fewer of these rows.
@@ -28,14 +35,15 @@ impl Mismatch<'_> {
             return (0..self.differences.len()).filter(|_| is_part).collect();
         }
 
+        let clauses = |(at, difference)| [true, false].map(|has_values| (at, clause(difference, has_values)));
+        let clauses: Vec<(usize, String)> = self.differences.iter().enumerate().flat_map(clauses).collect();
+
         let mut covered = BTreeSet::new();
-        for (at, difference) in self.differences.iter().enumerate() {
-            if let Some(after) =
-                [true, false].iter().find_map(|it| rest.strip_prefix(&clause(difference, *it)))
-            {
-                covered.insert(at);
-                rest = after;
-            }
+        while let Some((at, after)) =
+            clauses.iter().find_map(|(at, clause)| Some((*at, rest.strip_prefix(clause)?)))
+        {
+            covered.insert(at);
+            rest = after;
         }
         if rest.is_empty() { covered } else { BTreeSet::new() }
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// A sweep writes its recording to the file that this variable names. It has all values, also logins.
 pub(crate) const RECORDING_VARIABLE: &str = "PLAIT_SWEEP_RECORDING";
 
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Run {
     pub setting: Setting,
     pub changes: Vec<RowChange>,

@@ -4,8 +4,11 @@ mod recorded;
 
 use super::*;
 use crate::accepted::Accepted;
+use plait_control::aim::Branch;
+use recording::Run;
 
 const NOW: i64 = 1_800_000_000;
+const DAY: i64 = 86_400;
 
 /// The table, the key, and the old and the new row of each change, with cells as `name=value`.
 fn recorded(text: &str) -> Vec<RowChange> {
@@ -35,11 +38,14 @@ fn order(number: u64) -> String {
     let (id, qty, sku, at) = (3 * n + 1, n % 5 + 1, 200 + n, NOW + 10 * n);
     let (item, invoice, left, due) = (id * id, 5000 + n, 900 - qty, at + 3600);
     let earlier = at - 10;
+    let later = at + 30 * DAY;
     format!(
         r#"sales | {id} | | id={id} name=m{n}x@a status=paid invoice={invoice} at={at} due={due} doc={{"fee":0.00001,"tags":["a"]}}
         items | {item} | | id={item} sale={id} sku={sku} qty={qty} gift=NULL
         stock | {sku} | qty=900 seen={earlier} | qty={left} seen={at}
         wallets | w{n} | points=1790000000 notes=n{n}; | points=1790000010 notes=n{n};gift;
+        lines | {n}a | | kind=tv count=5 doc=[{{"sku":"a","n":3}},{{"sku":"b","n":4}}] until={due}
+        lines | {n}b | | kind=cable count=2 doc=[] until={later}
         carts | c{n} | owner=m{n}x state=open |
         "#
     )
@@ -47,10 +53,14 @@ fn order(number: u64) -> String {
 
 fn effect(changes: &[RowChange], orders: &[u64], acknowledged: usize) -> Effect {
     let [began, ended] = [orders[0], orders[orders.len() - 1]].map(|order| NOW + 10 * order as i64);
-    Effect::of(
-        changes,
-        &Setting { mark: "m".into(), orders: orders.into(), acknowledged, clock: (began, ended) },
-    )
+    let setting = Setting {
+        mark: "m".into(),
+        orders: orders.into(),
+        branch: Branch::Usual,
+        acknowledged,
+        clock: (began, ended),
+    };
+    Effect::of(Run { setting, changes: changes.into() })
 }
 
 /// Gives a cell another name or another value.
@@ -96,6 +106,12 @@ fn cases() -> Vec<(String, &'static [u64], usize, &'static str)> {
         damaged("sale=22", "sale=0", "sales.id does not match items.sale"),
         damaged("qty=897", "qty=896", "stock.qty does not balance items.qty"),
         damaged("stock | 207", "stock | 1", "changed rows of stock does not match items.sku"),
+        damaged("due=1800003670", "due=1800007270", "sales.due: '<time +2 h>', usually '<time +1 h>'"),
+        damaged(
+            r#""n":3},{"sku":"b","n":4"#,
+            r#""n":4},{"sku":"b","n":3"#,
+            "lines.doc[].sku and lines.doc[].n do not stand together as usual",
+        ),
         damaged("invoice=5007", "invoice=NULL", "sales.invoice: NULL, usually not empty"),
         (order(7) + "mails | 1 | | id=1", &[7], 1, "mails +1, usually +0"),
         (
@@ -178,7 +194,82 @@ fn a_damaged_cell_is_found_unless_it_is_listed_as_varying() {
 
     assert!(unnoticed.iter().all(|column| checker.varying().contains(column)), "{unnoticed:?}");
     let names: Vec<String> = unnoticed.iter().map(ToString::to_string).collect();
-    assert_eq!(names, ["items.id", "sales.due", "sales.invoice", "stock.seen"]);
+    assert_eq!(names, ["items.id", "sales.invoice", "stock.seen"]);
+}
+
+/// Fails if a damaged run is valid, whether or not it is acknowledged.
+#[track_caller]
+fn assert_found(checker: &Checker, changes: &[RowChange], what: &str) {
+    for acknowledged in [0, 1] {
+        assert!(checker.check(&effect(changes, &[7], acknowledged), &|_| false).is_some(), "{what}");
+    }
+}
+
+#[test]
+fn swapping_two_cells_between_rows_is_found() {
+    let checker = trained(AS_IS);
+    let sound = recorded(&order(7));
+    let [first, second] = ["7a", "7b"].map(|key| sound.iter().position(|it| it.key == key).unwrap());
+
+    for name in sound[first].new.as_ref().unwrap().keys().filter(|name| *name != "doc") {
+        let mut changes = sound.clone();
+        for (to, from) in [(first, second), (second, first)] {
+            changes[to]
+                .new
+                .as_mut()
+                .unwrap()
+                .insert(name.clone(), sound[from].new.as_ref().unwrap()[name].clone());
+        }
+        assert_found(&checker, &changes, name);
+    }
+}
+
+#[test]
+fn moving_a_time_by_a_day_is_found() {
+    let checker = trained(AS_IS);
+    let sound = recorded(&order(7));
+    let mut moved = 0;
+
+    for (at, change) in sound.iter().enumerate() {
+        for (name, value) in change.new.iter().flatten() {
+            let time = value.as_deref().and_then(|it| it.parse::<i64>().ok()).filter(|it| *it >= NOW);
+            for other in time.into_iter().flat_map(|time| [time - DAY, time + DAY]) {
+                let mut changes = sound.clone();
+                changes[at].new.as_mut().unwrap().insert(name.clone(), Some(other.to_string()));
+                assert_found(&checker, &changes, name);
+                moved += 1;
+            }
+        }
+    }
+    assert_eq!(moved, 10);
+}
+
+#[test]
+fn only_a_whole_repeat_or_a_missing_row_proves_a_harm() {
+    let text =
+        |order: u64| format!("stock | 1 | qty=900 | qty=897\n log | {order} | | tries=1 days=30 note=gift;");
+    let mut checker = Checker::default();
+    (1..4).for_each(|order| checker.add(effect(&recorded(&text(order)), &[order], 1)));
+
+    for (old, new, wanted) in [
+        ("qty=897", "qty=894", "stock.qty × 2"),
+        ("days=30", "days=90", "log.days × 3"),
+        ("note=gift;", "note=gift;gift;", "log.note × 2"),
+        ("note=gift;", "note=gift;\n log | 8 | | tries=1 days=30 note=gift;", "log × 2"),
+        ("stock | 1 | qty=900 | qty=897", "", "no stock"),
+        ("qty=897", "qty=896", ""),
+        ("tries=1", "tries=2", ""),
+        ("note=gift;", "note=gift;wrap;gift;", ""),
+        ("stock | 1 | qty=900 | qty=897", "stock | 2 | | qty=-3", ""),
+    ] {
+        let found = effect(&recorded(&text(7).replace(old, new)), &[7], 1);
+        let proved = match checker.check(&found, &|_| false).unwrap().multiple(|_| true, false) {
+            Some(Multiple::Repeated(column, times)) => format!("{column} × {times}"),
+            Some(Multiple::Missing(store)) => format!("no {}", store.name),
+            None => String::new(),
+        };
+        assert_eq!(proved, wanted, "{new}");
+    }
 }
 
 #[test]
@@ -217,8 +308,18 @@ fn an_accepted_line_hides_no_other_case() {
     let mismatches: Vec<Mismatch> = effects.iter().filter_map(|it| checker.check(it, &|_| false)).collect();
 
     for line in mismatches.iter().flat_map(|it| [it.line(true), it.line(false)]) {
-        let accepted = Accepted::parse(format!("# a note\r\n {} \r\n", line.replace('\'', "’"))).unwrap();
-        assert_eq!(mismatches.iter().filter(|it| accepted.allows(it)).count(), 1, "{line}");
+        for (form, allowed) in [
+            ("# a note\r\n LINE \r\n", 1),
+            ("To review: LINE.", 1),
+            ("LINE  # it does no harm", 1),
+            ("LINE (cause: a request fails)", 1),
+            ("LINE (cause: two orders meet)", 0),
+            ("# LINE", 0),
+        ] {
+            let accepted = Accepted::parse(&form.replace("LINE", &line.replace('\'', "’")), "shop").unwrap();
+            let count = mismatches.iter().filter(|it| accepted.allows(it, "a request fails")).count();
+            assert_eq!(count, allowed, "{line} as {form}");
+        }
     }
 }
 
@@ -241,8 +342,8 @@ fn a_difference_that_comes_alone_has_one_line_and_a_pair_stays_together() {
         ["sales.status: 'new', usually 'paid'", "charges +1, usually +0; refunds +1, usually +0"]
     );
 
-    let accepted = Accepted::parse(lines.join("\n")).unwrap();
-    assert_eq!([all, status, charge].map(|it| accepted.allows(&it)), [true, true, false]);
+    let accepted = Accepted::parse(&lines.join("\n"), "shop").unwrap();
+    assert_eq!([all, status, charge].map(|it| accepted.allows(&it, "")), [true, true, false]);
 }
 
 #[test]
@@ -262,8 +363,8 @@ fn unfinished_rows_share_a_line_that_hides_no_other_leftover() {
         [(line.clone(), [0, 1].into())]
     );
 
-    let accepted = Accepted::parse(line).unwrap();
-    assert_eq!(mismatches.map(|it| accepted.allows(&it)), [true, true, false, false]);
+    let accepted = Accepted::parse(&line, "shop").unwrap();
+    assert_eq!(mismatches.map(|it| accepted.allows(&it, "")), [true, true, false, false]);
 }
 
 #[test]
@@ -277,11 +378,21 @@ fn a_line_leaves_out_only_what_it_names() {
         ("ignore table sale", Ok(false)),
         ("ignore keys *", Ok(false)),
         ("# ignore table sales", Ok(false)),
+        ("ignore table sales  # a log", Ok(true)),
+        ("ignore table shop.sales", Ok(true)),
+        ("ignore table `shop`.`sales`", Ok(true)),
+        ("ignore column shop.sales.doc", Ok(true)),
+        ("To review: ignore table sales.", Ok(true)),
+        ("ignore table other.sales", Ok(false)),
+        ("ignore fault race # we have one buyer", Ok(false)),
+        ("ignore case race:5c1e09af:1, outage:1f:2:first", Ok(false)),
+        ("ignore case race", Err(())),
+        ("ignore table # sales", Err(())),
         ("ignore sales", Err(())),
         ("ignore fault readonly", Err(())),
     ] {
         assert_eq!(
-            Accepted::parse(line.into()).map(|it| it.ignores(&column)).map_err(drop),
+            Accepted::parse(line, "shop").map(|it| it.ignores(&column)).map_err(drop),
             is_ignored,
             "{line}"
         );

@@ -4,21 +4,11 @@ use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::service::open_cache;
-use plait_control::text;
 use plait_library::resp::{Answer, AsyncConnection, encode};
-use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
 const ANSWER_MAX: Duration = Duration::from_secs(30);
-/// A failover is made from a copy of the whole cache, which may have so many keys in each database.
-const COPIED_KEYS_MAX: u64 = 20_000;
-const COPY: &str = "local all = {} \
-    for at, key in ipairs(redis.call('KEYS', '*')) do all[at] = {key, redis.call('PEXPIRETIME', key), redis.call('DUMP', key)} end \
-    return all";
-
-/// Each key by its database and its name, with the time at which it expires, and its value.
-pub(crate) type Copy = BTreeMap<(u32, Vec<u8>), (i64, Vec<u8>)>;
 
 pub(crate) struct Cache<'a> {
     ctx: &'a Context,
@@ -109,37 +99,5 @@ impl<'a> Cache<'a> {
         self.ask(*database, &[&b"RESTORE"[..], key, expires.as_bytes(), dump, b"REPLACE", b"ABSTTL"])
             .await
             .map(drop)
-    }
-
-    pub async fn copy(&mut self) -> Res<Copy> {
-        let mut copy = Copy::new();
-        for (database, keys) in self.databases().await? {
-            if keys > COPIED_KEYS_MAX {
-                let why = format!(
-                    "it copies the cache, and takes {} keys in each database",
-                    text::count(COPIED_KEYS_MAX)
-                );
-                return Err(Fail::usage("the cache is too large for --lost-writes", why)
-                    .next("sweep a cluster with fewer keys"));
-            }
-
-            for key in items(self.ask(database, &["EVAL", COPY, "0"]).await?) {
-                let Ok([name, expires, value]) = <[Answer; 3]>::try_from(items(key)) else { continue };
-                copy.insert((database, bytes(name)), (expires.number().unwrap_or(0).max(0), bytes(value)));
-            }
-        }
-        Ok(copy)
-    }
-
-    /// Takes back all writes since the copy was made.
-    pub async fn restore(&mut self, copy: &Copy) -> Res<()> {
-        let now = self.copy().await?;
-        for key in now.keys().filter(|key| !copy.contains_key(key)) {
-            self.put(key, None).await?;
-        }
-        for (key, (expires, value)) in copy.iter().filter(|(key, old)| now.get(key) != Some(old)) {
-            self.put(key, Some((*expires, value))).await?;
-        }
-        Ok(())
     }
 }

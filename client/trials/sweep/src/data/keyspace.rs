@@ -4,7 +4,7 @@ use super::keys::{Cache, bytes, items};
 use super::{BYTES_MAX, row_changes, text, unshared};
 use crate::check::{Area, Row, RowChange, Store};
 use plait_control::aim::{Naming, OWN_KEYS, cache_key};
-use plait_control::fail::Res;
+use plait_control::fail::{Fail, Res};
 use plait_control::text::count;
 use plait_library::resp::Answer;
 use std::collections::BTreeMap;
@@ -35,18 +35,18 @@ const READ: &str = "local key = KEYS[1]
     }
     return {redis.sha1hex(dump) .. expires, expires, dump, kind, reads[kind] and redis.call(unpack(reads[kind])) or {dump}}";
 
-pub(super) struct Key {
+pub(crate) struct Key {
     digest: Vec<u8>,
     /// In milliseconds since 1970; 0 if it does not expire.
     pub expires_ms: i64,
-    pub dump: Vec<u8>,
+    dump: Vec<u8>,
     kind: String,
     elements: Vec<Answer>,
 }
 
 /// The number of a database, and a key in it.
 pub(super) type Name = (u32, Vec<u8>);
-pub(super) type Keyspace = BTreeMap<Name, Rc<Key>>;
+pub(crate) type Keyspace = BTreeMap<Name, Rc<Key>>;
 
 impl Key {
     pub fn has_expired(&self, now_ms: i64) -> bool {
@@ -126,6 +126,30 @@ pub(super) async fn read(cache: &mut Cache<'_>, before: &Keyspace) -> Res<Result
         }
     }
     Ok(Ok(keyspace))
+}
+
+/// Reads the whole cache for a failover. Keys that are still as in `known` are not read again.
+pub(crate) async fn copy(cache: &mut Cache<'_>, known: &Keyspace) -> Res<Keyspace> {
+    read(cache, known).await?.map_err(|why| {
+        Fail::usage("the cache is too large for --lost-writes", why).next("sweep a cluster with fewer keys")
+    })
+}
+
+/// Takes back the writes between two copies, except those to the keys that are `kept`.
+pub(crate) async fn restore(
+    cache: &mut Cache<'_>,
+    old: &Keyspace,
+    now: &Keyspace,
+    kept: impl Fn(&Name) -> bool,
+) -> Res<()> {
+    let now_ms = (plait_control::events::now_us() / 1000).cast_signed();
+    for (name, old, new) in unshared(old, now).filter(|(name, ..)| !kept(name)) {
+        let old = old.filter(|key| !key.has_expired(now_ms));
+        if old.or(new).is_some() {
+            cache.put(name, old.map(|key| (key.expires_ms, &key.dump[..]))).await?;
+        }
+    }
+    Ok(())
 }
 
 async fn digests(cache: &mut Cache<'_>, database: u32) -> Res<Vec<(Name, Vec<u8>)>> {

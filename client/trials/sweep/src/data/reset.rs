@@ -90,7 +90,7 @@ impl Undo for Triggers {
 /// The state that each run begins with.
 pub(crate) struct Start {
     pub data: Reading,
-    pub triggers: Triggers,
+    pub triggers: Rc<Triggers>,
 }
 
 impl Gauge<'_> {
@@ -144,12 +144,8 @@ impl Gauge<'_> {
 
     async fn reset_others(&mut self, start: &Reading, naming: &Naming) -> Res<()> {
         let kept = &self.background.stores;
-        for (name, old, new) in unshared(&start.keys, &self.now.keys) {
-            let old = old.filter(|key| !key.has_expired(self.now.at_ms));
-            if old.or(new).is_some() && !kept.contains(&keyspace::store(name, naming)) {
-                self.cache.put(name, old.map(|key| (key.expires_ms, &key.dump[..]))).await?;
-            }
-        }
+        let is_kept = |name: &_| kept.contains(&keyspace::store(name, naming));
+        keyspace::restore(&mut self.cache, &start.keys, &self.now.keys, is_kept).await?;
 
         let Some(mount) = &self.mount else { return Ok(()) };
         let restored = files::restore(mount, &start.files, &self.now.files, |store| kept.contains(store));

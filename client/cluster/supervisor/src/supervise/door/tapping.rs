@@ -1,6 +1,6 @@
 //! Hands a door's connection to a tap, which reads its requests and can make one fail.
 
-use super::{LOGIN_BYTES, Open};
+use super::{LOGIN_BYTES, LOOK_EVERY, Open, listen, log};
 use crate::cluster::started_with;
 use crate::process::mark::{COMMAND, HELPER, Mark};
 use crate::slot::Slot;
@@ -11,7 +11,7 @@ use plait_proto::relay::Carried;
 use plait_proto::tls::{self, TlsAcceptor};
 use std::cell::RefCell;
 use std::task::Poll;
-use tokio::net::TcpStream;
+use tokio::net::{TcpListener, TcpStream};
 
 impl Open {
     pub(super) fn service(&self) -> Service {
@@ -20,6 +20,20 @@ impl Open {
 
     pub(super) fn is_tapped(&self) -> bool {
         self.supervisor.aims.taps.are_wanted(self.service())
+    }
+
+    /// Closes the ports until a sweep's outage ends. A client whose connection is accepted would count its attempts from 0 again.
+    pub(super) async fn close_for_outage(&self, listeners: Vec<TcpListener>) -> Vec<TcpListener> {
+        let addresses: Vec<_> = listeners.into_iter().flat_map(|listener| listener.local_addr()).collect();
+        self.supervisor.aims.taps.until_away(self.service(), false).await;
+
+        loop {
+            match addresses.iter().copied().map(listen).collect() {
+                Ok(listeners) => return listeners,
+                Err(e) => log(&format!("the {} can't open its port again: {e}", self.passage.door.title)),
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
     }
 
     /// True while new connections belong to the second run of a race.

@@ -19,7 +19,7 @@ fn recordings() -> Vec<(PathBuf, Recording)> {
 }
 
 fn effect(run: &Run) -> Effect {
-    Effect::of(&run.changes, &run.setting)
+    Effect::of(run.clone())
 }
 
 fn trained(recording: &Recording) -> Checker {
