@@ -149,8 +149,8 @@ fn accuses_no_sound_checkout(cluster: &Cluster) {
         ])
     );
     // Four requests can be lost or refused, three can meet a conflict or a second order, and the commit has four more cases.
-    // Both writes can wait for a lock, and the first can find the server read-only.
-    assert_eq!(plain["counts"]["tried"], 4 + 4 + 3 + 3 + 4 + 2 + 1, "{plain:#}");
+    // Both writes can wait for a lock, and the first can find the server read-only. The first request and the commit meet an outage.
+    assert_eq!(plain["counts"]["tried"], 4 + 4 + 3 + 3 + 4 + 2 + 1 + 2, "{plain:#}");
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn what_was_not_seen_or_not_tried_is_not_valid() {
         "no request of the command came through",
     );
     has(doubt(sweep(&cluster, &checkout("past-the-door"), &[])), "a node's own SQL port was used");
-    has(doubt(sweep(&cluster, &checkout("plain"), &["--time-limit", "1ms"])), "18 cases were not tried");
+    has(doubt(sweep(&cluster, &checkout("plain"), &["--time-limit", "1ms"])), "20 cases were not tried");
     has(doubt(sweep(&cluster, &checkout("plain"), &["--case", "conflict:0:1"])), "1 case was not reached");
 
     // Without --before, the first harm breaks the check for all later cases.
@@ -294,6 +294,6 @@ fn a_sweep_shows_its_time_left() {
     }
     let ran = sweep(&shop("sweep-progress"), &checkout("plain"), &["--progress", "json"]);
 
-    let (_, rest) = ran.err.split_once("1 of 18, 0 harmful, about ").unwrap_or_else(|| panic!("{ran}"));
+    let (_, rest) = ran.err.split_once("1 of 20, 0 harmful, about ").unwrap_or_else(|| panic!("{ran}"));
     assert!(rest.starts_with(|first: char| first.is_ascii_digit()), "{ran}");
 }

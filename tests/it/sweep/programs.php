@@ -308,11 +308,13 @@ $programs = [
                 fgets($cache);
             }
 
+            $token = crc32($name);
             stream_set_timeout($cache, 1);
-            fwrite($cache, "EVAL_RO \"return {ok = ARGV[1]}\" 0 $name\r\n");
+            fwrite($cache, "EVAL_RO \"return {ok = ARGV[1]}\" 0 $token\r\n");
             $answer = fgets($cache);
             if ($answer !== false) {
-                $send(sprintf("INSERT INTO ledger VALUES ('%s', '%s', 1)", $name, trim($answer)));
+                $whose = $answer === "+$token\r\n" ? 'own' : 'foreign';
+                $send("INSERT INTO ledger VALUES ('$name', '$whose', 1)");
                 fwrite($client, 'ok');
             }
         }

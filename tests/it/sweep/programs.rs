@@ -72,7 +72,7 @@ fn each_way_to_commit_gets_its_cases() {
     );
 }
 
-/// Each program is harmed by one fault, and by no other.
+/// Each program is harmed by one fault, and by no other. One that looks before it stores is also harmed by a double click.
 pub fn finds_each_single_fault(cluster: &Cluster) {
     for (name, options, failure, harm) in [
         ("pipeline", &[][..], "pipeline-lost", "doubled"),
@@ -85,9 +85,13 @@ pub fn finds_each_single_fault(cluster: &Cluster) {
         ("push", &["--lost-writes"], "write-lost", "lost"),
     ] {
         let swept = verdict(&sweep(cluster, name, options), 1);
+        let mut harmful = BTreeSet::from([failure]);
+        if name == "look-first" {
+            harmful.insert("double-click");
+        }
         assert_eq!(
             (failures(&swept, "harmful"), &swept["findings"][0]["harm"]),
-            ([failure].into(), &json!(harm)),
+            (harmful, &json!(harm)),
             "{swept:#}"
         );
     }
@@ -196,9 +200,16 @@ fn effects_stay_accepted(commit: &str) {
         // Release 0.3 did not report the first half of a failed order, so the file has no line for that.
         let lacks_halves = commit == "c83cee4" && recorded.is_none();
         let is_half_done = lacks_halves && ["mail-in-any-case", "message"].contains(&name);
-        let is_new = |it: &&Value| is_half_done && it["effect"] == "the command fails, and leaves orders +1";
+        // No release has tried an outage, in which a compensation is lost too.
+        let loses_compensation = name == "compensation" && recorded.is_none();
+        let is_of_outage = |case: &Value| case.as_str().unwrap().starts_with("outage:");
+        let is_new = |it: &&Value| {
+            is_half_done && it["effect"] == "the command fails, and leaves orders +1"
+                || loses_compensation && list(&it["cases"]).iter().all(is_of_outage)
+        };
 
-        let swept = verdict(&sweep(&cluster, name, &options), if is_half_done { 3 } else { 0 });
+        let swept =
+            verdict(&sweep(&cluster, name, &options), if is_half_done || loses_compensation { 3 } else { 0 });
         let groups = list(&swept["differences"]).iter().filter(|it| !is_new(it));
         let states: BTreeSet<_> = groups.map(|it| it["state"].as_str()).collect();
         assert_eq!(states, [Some("accepted")].into(), "{name}: {swept:#}");

@@ -44,13 +44,13 @@ fn the_writes_of_the_first_order_get_faults_or_are_named() {
         "`EXPIRE rate`, which only the first order has sent",
     );
 
-    cluster.plait(&["cache", "FLUSHALL"]).ok();
+    cluster.shell("plait cache FLUSHALL").ok();
     let swept = verdict(&sweep(&cluster, "rate-limit", &["--reset"]), 3);
     let group = &swept["differences"][0];
     has(&group["effect"], "(expiry) of rate: 'no', usually 'yes'");
     assert!(!list(&group["sequence"]).is_empty());
 
-    cluster.plait(&["cache", "FLUSHALL"]).ok();
+    cluster.shell("plait cache FLUSHALL").ok();
     let again = cluster.shell(&format!("{} --json", group["repeat"].as_str().unwrap()));
     assert_eq!(verdict(&again, 3)["differences"][0]["effect"], group["effect"]);
 
@@ -66,7 +66,7 @@ fn the_writes_of_an_order_after_another_get_faults() {
     let swept = verdict(&sweep(&cluster, "sold-out", &["--before", super::RESET]), 1);
     has(
         &swept["findings"][0]["failure"],
-        "`INSERT INTO ledger VALUES (UUID(), ?, ?)` is lost in an order after another",
+        "`INSERT INTO ledger VALUES (UUID(), ?)` is lost in an order after another",
     );
 }
 

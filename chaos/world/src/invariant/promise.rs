@@ -48,6 +48,11 @@ impl DiskHistory {
         index <= self.base || self.entries.contains(&(index, term))
     }
 
+    /// A later term is as good, because the node can then never vote in this one again.
+    fn has_vote(&self, term: u64, member: u64) -> bool {
+        self.votes.contains(&(term, member)) || self.has_term(term + 1)
+    }
+
     fn has_term(&self, term: u64) -> bool {
         self.votes.last().is_some_and(|(last, _)| *last >= term)
     }
@@ -145,10 +150,10 @@ impl Promises {
                 self.offers.insert((to, message.get_snapshot().get_metadata().index));
                 return Ok(());
             }
-            MessageType::MsgRequestVote if !disk.votes.contains(&(term, message.from)) => {
+            MessageType::MsgRequestVote if !disk.has_vote(term, message.from) => {
                 format!("counts its own vote in term {term}")
             }
-            MessageType::MsgRequestVoteResponse if !reject && !disk.votes.contains(&(term, message.to)) => {
+            MessageType::MsgRequestVoteResponse if !reject && !disk.has_vote(term, message.to) => {
                 format!("votes for {to} in term {term}")
             }
             MessageType::MsgAppendResponse if reject || index == 0 => return Ok(()),

@@ -99,7 +99,7 @@ pub struct Options {
     pub stale_reads: bool,
     pub lost_writes: bool,
     pub late_commits: bool,
-    /// The longest delay of a late answer, and the length of an outage.
+    /// The longest delay of a late answer. An outage lasts as long, but at least two seconds.
     pub late_by: Duration,
     /// The longest wait for late work, and for the application to work again.
     pub wait_limit: Duration,
@@ -259,7 +259,7 @@ async fn try_all(
         }
 
         let case_began = Instant::now();
-        is_alive = runner.try_case(tried).await?;
+        is_alive = runner.try_watching_locks(tried).await?;
         tried.took = case_began.elapsed();
         if !runner.options.all && runner.options.cases.is_empty() {
             slow.note(tried, &request, &runner.baseline);

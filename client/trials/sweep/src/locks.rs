@@ -2,7 +2,8 @@
 //!
 //! The nodes count them for `plait risks`. So this also finds those that no request shows, as in a trigger.
 
-use crate::runs::Ran;
+use crate::cases::Tried;
+use crate::runs::{Ran, Runner};
 use crate::unseen::Unseen;
 use plait_control::aim::{Kind, Outcome, Request};
 use plait_control::context::Context;
@@ -49,26 +50,47 @@ pub(crate) fn has_met_lock(ran: &Ran, usual: &[Request]) -> bool {
         && ran.requests.iter().enumerate().filter(is_rival).any(has_met)
 }
 
-impl Unseen {
-    /// Adds the locks that the nodes have counted since `before`. One at which two nodes have met is a doubt.
-    pub async fn add_locks(&mut self, ctx: &Context, before: &Counts) -> Res<()> {
-        let mut counts = risks::counts(ctx).await?;
-        counts.retain(|key, count| before.get(key).is_none_or(|earlier| earlier < count));
+/// The counts that have grown since `before`.
+async fn counted_since(ctx: &Context, before: &Counts) -> Res<Counts> {
+    let mut counts = risks::counts(ctx).await?;
+    counts.retain(|key, count| before.get(key).is_none_or(|earlier| earlier < count));
+    Ok(counts)
+}
 
-        let mut locks = Vec::new();
-        for (rule, table) in counts.keys() {
-            let Some(kind) = kind(*rule) else { continue };
-            let lock = table.as_ref().map_or(kind.to_owned(), |table| format!("{kind} in {table}"));
+fn named((rule, table): &(Rule, Option<String>)) -> Option<String> {
+    let kind = kind(*rule)?;
+    Some(table.as_ref().map_or(kind.to_owned(), |table| format!("{kind} in {table}")))
+}
 
-            // The table of SERIALIZABLE is the written one, where Galera has conflicts too.
-            if *rule != Rule::Serializable && counts.contains_key(&(Rule::Conflict, table.clone())) {
-                self.doubts.push(format!(
-                    "a race has met {lock}, which on Galera locks one node only; use --real sql"
-                ));
-            }
-            locks.push(lock);
+impl Runner<'_> {
+    /// Tries a case. A race leaves a doubt if it has both such a lock and a conflict in one table.
+    pub async fn try_watching_locks(&mut self, tried: &mut Tried) -> Res<bool> {
+        if !self.shares_locks || !tried.case.failure.is_race() {
+            return self.try_case(tried).await;
         }
 
+        let before = risks::counts(self.ctx).await?;
+        let is_alive = self.try_case(tried).await?;
+        let counts = counted_since(self.ctx, &before).await?;
+
+        // The table of SERIALIZABLE is the written one, where Galera has conflicts too.
+        let is_met = |(rule, table): &&(Rule, Option<String>)| {
+            *rule != Rule::Serializable && counts.contains_key(&(Rule::Conflict, table.clone()))
+        };
+        for lock in counts.keys().filter(is_met).filter_map(named) {
+            let doubt = format!("a race has met {lock}, which on Galera locks one node only; use --real sql");
+            if !self.baseline.doubts.contains(&doubt) {
+                self.baseline.doubts.push(doubt);
+            }
+        }
+        Ok(is_alive)
+    }
+}
+
+impl Unseen {
+    /// Adds the locks that the nodes have counted since `before`.
+    pub async fn add_locks(&mut self, ctx: &Context, before: &Counts) -> Res<()> {
+        let locks: Vec<String> = counted_since(ctx, before).await?.keys().filter_map(named).collect();
         if !locks.is_empty() {
             self.caveats += "; some of its locks hold only on Plait";
             self.outside.push(format!("Galera's weaker form of {} (--real sql)", locks.join(", ")));

@@ -39,6 +39,8 @@ const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
 const POLLS_MIN: usize = 3;
 /// An assignment's program gets this much more time while the replica lags.
 const LAG_ALLOWANCE: Duration = Duration::from_secs(55);
+/// A shorter outage could end before a client on a busy machine has tried to connect again.
+const OUTAGE_MIN: Duration = Duration::from_secs(2);
 /// After a failure, `--settle` gets so many attempts, as cron would run it again.
 const SETTLE_ATTEMPTS: usize = 3;
 
@@ -176,7 +178,7 @@ impl Stage<'_> {
         match failure {
             Failure::AnswerLate => self.options.late_by,
             // A retry may pause for as long again.
-            Failure::Outage => 2 * self.options.late_by,
+            Failure::Outage => 2 * self.options.late_by.max(OUTAGE_MIN),
             _ if failure.is_race() => self.hold_max(baseline),
             Failure::StaleRead if self.options.rubric.is_some() => LAG_ALLOWANCE,
             _ => Duration::ZERO,
@@ -270,7 +272,7 @@ impl Stage<'_> {
                 self.fail_over(&copy).await?;
             }
             (Failure::Outage, _) => {
-                let ends = Instant::now() + self.options.late_by;
+                let ends = Instant::now() + self.options.late_by.max(OUTAGE_MIN);
                 let has_given_up = || scene.has_command_ended.get() && !scene.baseline.has_queue;
                 self.watch(|_| Instant::now() >= ends || has_given_up(), || scene.is_over.get()).await?;
             }

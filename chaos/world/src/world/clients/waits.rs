@@ -1,12 +1,41 @@
 //! Judges how long the clients wait for their answers.
 
+use super::{PATIENCE_NS, SET_UP_NS_MAX};
 use crate::invariant::{busy, stall};
 use crate::workload::Form;
 use crate::world::story::Level;
 use crate::world::{MS, World};
 use plait_base::Slot;
+use plait_replica::Input;
 
 impl World {
+    /// Clients that have waited too long give up.
+    pub(in crate::world) fn sweep_clients(&mut self) {
+        for c in 0..self.clients.len() {
+            let Some(running) = &self.clients[c].running else { continue };
+            if running.waiting.is_some() && running.arrived {
+                self.waited(c, || "and it still waits".to_owned());
+            }
+            let running = self.clients[c].running.as_ref().expect("looking changes nothing");
+            if running.waiting.is_some() && running.asked_ns + PATIENCE_NS < self.now_ns {
+                let slot = running.at.slot;
+                let session = self.clients[c].session;
+                self.broken(c);
+                if let Some((session, life)) = session.filter(|(_, life)| *life == self.hosts[slot.at()].life)
+                {
+                    let _ = life;
+                    self.input(slot, Input::Closed { session });
+                }
+            }
+        }
+        if !self.clerk.ready && self.now_ns > SET_UP_NS_MAX {
+            self.judge.broken("live", "the tables could not be made, and no fault had begun".to_owned());
+        }
+        if self.clerk.waiting.is_some_and(|(_, _, asked_ns)| asked_ns + PATIENCE_NS < self.now_ns) {
+            self.clerk_again();
+        }
+    }
+
     /// Checks how long a client has waited for the answer to its request.
     pub(super) fn waited(&mut self, c: usize, what: impl Fn() -> String) {
         if self.model_of(c).is_some_and(|(model, id)| model.may_wait(id)) {
