@@ -89,6 +89,8 @@ impl Runner<'_> {
     /// `first` is the warm-up, and `next` an order that has followed another without `--reset` and `--before`.
     pub async fn learn_branches(&mut self, first: &Ran, next: Option<&Ran>) -> Res<()> {
         if self.first_start.is_some() && self.needs_cases(Branch::First, first) {
+            // Resets will remove the warm-up's order and put it back, which makes no second copy.
+            self.census.forget(first.orders[0].number);
             self.learn_branch(Branch::First).await?;
         }
         if next.is_some_and(|next| self.needs_cases(Branch::Next, next)) {

@@ -21,6 +21,10 @@ impl Census {
         self.0.insert(order, Entry { present: copies.clone(), removed: Copies::new(), most: copies.clone() });
     }
 
+    pub fn forget(&mut self, order: u64) {
+        self.0.remove(&order);
+    }
+
     /// Takes in the copies that are there now. `was_reset` is true if `--before` has run since the last time.
     pub fn note(&mut self, now: &BTreeMap<u64, Copies>, was_reset: bool) {
         let none = Copies::new();
