@@ -289,15 +289,17 @@ pub(crate) fn choose(runner: &Runner<'_>) -> Vec<Tried> {
     cases
 }
 
+/// A fault, its client and its service. A late answer in a transaction also has its connection, and whether it commits.
+type SlowKind = (Failure, Client, Service, Option<(u64, bool)>);
+
 /// A late answer and an outage take seconds if the application sits them out. This leaves out the like of such a case.
 #[derive(Default)]
 pub(crate) struct SlowCases {
-    /// Each with its fault, its client and its service. A late answer in a transaction also has its connection, and whether it commits.
-    endured: BTreeSet<(Failure, Client, Service, Option<(u64, bool)>)>,
+    endured: BTreeSet<SlowKind>,
 }
 
 impl SlowCases {
-    fn kind(failure: Failure, request: &Request) -> (Failure, Client, Service, Option<(u64, bool)>) {
+    fn kind(failure: Failure, request: &Request) -> SlowKind {
         let is_of_write = failure == Failure::AnswerLate && (request.commits || request.may_conflict);
         (
             failure,
