@@ -328,7 +328,6 @@ fn needs_cache_model(bug: cache::Bug) -> bool {
             | C::ExpiredKeyStays
             | C::WatchMissesExpiry
             | C::WatchStaysDirty
-            | C::ExecDropsWakeUps
             | C::WaitCountsTwo
             | C::FullCacheRefusesAll
     )

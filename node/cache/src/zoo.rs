@@ -51,8 +51,6 @@ plait_base::planted_bugs! {
     WatchMissesExpiry,
     /// After one change of a watched key, `UNWATCH` and `DISCARD` no longer save the next transaction.
     WatchStaysDirty,
-    /// A command stays blocked on a key that EXEC has found expired.
-    ExecDropsWakeUps,
     /// `WAIT` counts two followers when one has the write.
     WaitCountsTwo,
     /// A full cache refuses reads and removals too.

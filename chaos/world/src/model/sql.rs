@@ -214,7 +214,11 @@ impl SqlModel {
 
         session.follow(&pending.command, pending.oldest);
         self.acknowledged = self.acknowledged.max(pending.committed_as.unwrap_or_default());
-        self.reasons.has_applied(pending.id.slot, self.entries[pending.committed_as.unwrap_or_default()]);
+
+        // A commit that has failed its check has no entry.
+        if let Some(entry) = self.entries.get(pending.committed_as.unwrap_or_default()) {
+            self.reasons.has_applied(pending.id.slot, *entry);
+        }
         Ok(())
     }
 

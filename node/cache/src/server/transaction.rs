@@ -119,11 +119,8 @@ impl Server {
         // A replica, or a paused primary, only hides such a key.
         let has_expired = cx.client.watch_expires.is_some_and(|at| at <= cx.now);
         cx.client.dirty |= has_expired && !zoo::on(Bug::WatchMissesExpiry);
-        let touched = cx.server.note_touched(cx.cache, Some(cx.client));
-        if !zoo::on(Bug::ExecDropsWakeUps) {
-            // Blocked commands must still learn of these keys.
-            cx.cache.keyspace.touched = touched;
-        }
+        // Blocked commands must still learn of these keys.
+        cx.cache.keyspace.touched = cx.server.note_touched(cx.cache, Some(cx.client));
         let dirty = std::mem::take(&mut cx.client.dirty);
         cx.server.unwatch(cx.cache, cx.client);
         if queued.failed {
