@@ -81,6 +81,22 @@ fn a_recorded_seed_is_replayed_and_a_missing_one_is_searched_for() {
 }
 
 #[test]
+fn a_bug_is_planted_in_a_plan_file_too() {
+    let path = std::env::temp_dir().join(format!("plait-plan-for-a-bug-{}", std::process::id()));
+    let file = path.to_str().expect("a path of ours is text");
+    let plan = chaos(&["run", "--seed", "1", "--profile", "calm", "--print-plan"]).ok().out;
+    std::fs::write(file, plan).expect("a temporary file");
+
+    let planted = chaos(&["run", "--plan", file, "--bug", "NoSync"]);
+    assert_eq!(planted.code, Some(1), "{planted}");
+    assert!(planted.out.contains(&format!("shrink --plan {file} --bug NoSync")), "{planted}");
+
+    let sound = chaos(&["run", "--plan", file, "--workload", "transfers"]).ok();
+    assert!(sound.err.contains("apply only to a seed"), "{sound}");
+    std::fs::remove_file(file).expect("it was there");
+}
+
+#[test]
 fn nonsense_is_refused() {
     assert_eq!(chaos(&["run", "--seed", "seven"]).code, Some(2));
     assert_eq!(chaos(&["run", "--seed", "7", "--bug", "NoSuchBug"]).code, Some(2));

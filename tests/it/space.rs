@@ -77,7 +77,11 @@ fn rewrite_sessions(cluster: &Cluster, sessions: u64, turns: std::ops::Range<u64
 }
 
 fn disk_finding(cluster: &Cluster) -> Option<Value> {
-    cluster.status()["findings"].as_array()?.iter().find(|it| it["about"] == "disk").cloned()
+    disk_finding_in(&cluster.status())
+}
+
+fn disk_finding_in(status: &Value) -> Option<Value> {
+    status["findings"].as_array()?.iter().find(|it| it["about"] == "disk").cloned()
 }
 
 impl OnSmallDisk {
@@ -100,13 +104,17 @@ impl OnSmallDisk {
         }
         assert!(has_warned && added > 20, "{added}");
 
-        let finding = wait::until("status says that the disk is full", LIMIT, || {
-            disk_finding(&self.cluster)
-                .filter(|it| it["serious"] == true)
-                .ok_or_else(|| self.cluster.status().to_string())
+        // A share varies a little while the other nodes write checkpoints, so there may be room again after a refusal.
+        let finding = wait::until("status says that the disk is full, and that writes fail", LIMIT, || {
+            while add(added) {
+                added += 1;
+            }
+
+            let status = self.cluster.status();
+            let finding = disk_finding_in(&status).filter(|it| it["serious"] == true);
+            finding.filter(|_| status["available"] == false).ok_or_else(|| status.to_string())
         });
         assert!(finding["next"].as_str().is_some_and(|next| next.starts_with(remedy)), "{finding}");
-        assert_eq!(self.cluster.status()["available"], false);
         added
     }
 

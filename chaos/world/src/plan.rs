@@ -9,6 +9,7 @@ mod bad;
 mod bookings;
 mod checkpoints;
 mod contents;
+mod donors;
 mod draw;
 pub mod fields;
 pub(crate) mod floods;

@@ -212,6 +212,7 @@ impl Bug {
             Bug::Order(order::Bug::LeaseByCommit | order::Bug::UnfinishedEntryExpires) => "rebuild",
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(order::Bug::GrantsToLaggards) => "laggards",
+            Bug::Order(order::Bug::ForeignCursorServed) => "donors",
             Bug::Order(
                 order::Bug::LearnerServes
                 | order::Bug::LearnerCounted

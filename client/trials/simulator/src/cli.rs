@@ -31,10 +31,12 @@ struct Cli {
     verb: Verb,
 }
 
+const DEFAULT_PROFILE: &str = "swarm-std";
+
 #[derive(Args, Clone)]
 struct What {
     /// Set of rules for choosing faults, clients and limits.
-    #[arg(long, default_value = "swarm-std")]
+    #[arg(long, default_value = DEFAULT_PROFILE)]
     profile: String,
     /// Run only this workload (with the audit).
     #[arg(long)]
@@ -86,7 +88,7 @@ struct Zoo {
     ranges: u64,
     #[arg(long, default_value_t = 2)]
     jobs: usize,
-    #[arg(long, default_value = "swarm-std")]
+    #[arg(long, default_value = DEFAULT_PROFILE)]
     profile: String,
     /// Write the seed that finds each bug into this file; those in it are tried first.
     #[arg(long, value_name = "FILE")]
@@ -240,7 +242,7 @@ pub fn main() -> ExitCode {
         },
         Verb::Replay { path, story, events } => {
             let again = replay::command(&path);
-            plan_file(&path).and_then(|plan| run_one(&plan, &again, level(story, events), false, json))
+            plan_file(&path, None).and_then(|plan| run_one(&plan, &again, level(story, events), false, json))
         }
         Verb::Hunt { seeds, what, jobs, time, all, save, coverage } => check(&what).map(|_| {
             let hunt = Hunt { seeds, what: to_draw(&what), jobs, time, all, save, coverage };
@@ -329,7 +331,7 @@ impl ToDraw {
     /// Returns the command line that reruns `seed` with these settings.
     pub fn command(&self, seed: u64) -> String {
         let mut command = format!("plait chaos run --seed {seed}");
-        if self.profile != "swarm-std" {
+        if self.profile != DEFAULT_PROFILE {
             command += &format!(" --profile {}", self.profile);
         }
         for (flag, value) in [("--workload", &self.workload), ("--bug", &self.bug)] {
@@ -390,7 +392,14 @@ pub fn unknown(what: &str, got: &str, known: &[&str]) -> Usage {
 
 fn the_plan(seed: Option<u64>, file: Option<PathBuf>, what: &What) -> Result<Plan, Usage> {
     match (seed, file) {
-        (_, Some(file)) => plan_file(&file),
+        (_, Some(file)) => {
+            if what.workload.is_some() || what.profile != DEFAULT_PROFILE {
+                eprintln!(
+                    "! --profile and --workload apply only to a seed; edit the plan's `loads` and `faults` instead"
+                );
+            }
+            plan_file(&file, what.bug.as_deref())
+        }
         (Some(seed), None) => {
             check(what)?;
             Ok(to_draw(what).plan(seed))
@@ -402,16 +411,22 @@ fn the_plan(seed: Option<u64>, file: Option<PathBuf>, what: &What) -> Result<Pla
 /// The command that repeats the same plan.
 fn again(seed: Option<u64>, file: Option<&std::path::Path>, what: &What) -> String {
     match file {
-        Some(file) => replay::command(file),
+        Some(file) => match &what.bug {
+            Some(bug) => format!("plait chaos run --plan {} --bug {bug}", file.display()),
+            None => replay::command(file),
+        },
         None => to_draw(what).command(seed.unwrap_or_default()),
     }
 }
 
-/// Reads a plan file, and enables the planted bug named in the plan.
-fn plan_file(file: &std::path::Path) -> Result<Plan, Usage> {
-    let plan = read_plan(file)?;
+/// Reads a plan file, and enables the planted bug `bug`, or else the one that the plan names.
+fn plan_file(file: &std::path::Path, bug: Option<&str>) -> Result<Plan, Usage> {
+    let mut plan = read_plan(file)?;
     replay::warn(&plan, file);
-    zoo::release(plan.bug.as_deref().map(find_bug).transpose()?);
+
+    let bug = bug.or(plan.bug.as_deref()).map(find_bug).transpose()?;
+    plan.bug = bug.map(|bug| bug.name().to_owned());
+    zoo::release(bug);
     Ok(plan)
 }
 
