@@ -187,6 +187,24 @@ $programs = [
             }
         }
     },
+    // It moves a job that has failed to another list, and takes it back three seconds later.
+    'retrying-worker' => function () use ($redis, $send): void {
+        for ($cache = $redis(), $due = INF;;) {
+            foreach (array_slice($cache->blPop('orders', 1) ?: [], 1) as $job) {
+                try {
+                    $send("INSERT IGNORE INTO order_keys VALUES ('$job')");
+                } catch (Exception) {
+                    $cache->rPush('retries', $job);
+                    $due = microtime(true) + 3;
+                }
+            }
+
+            if (microtime(true) > $due) {
+                $cache->rPopLPush('retries', 'orders');
+                $due = INF;
+            }
+        }
+    },
     // It puts a job that has failed aside for some seconds, and goes on with others.
     'patient-worker' => function () use ($connect, $send): void {
         for ($due = [], $db = $connect();; usleep(50_000)) {

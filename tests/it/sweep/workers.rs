@@ -45,6 +45,26 @@ fn a_job_that_is_popped_and_not_noted_is_lost() {
 
 #[test]
 #[ignore = "nightly"]
+fn a_reset_waits_for_no_retry_once_an_order_is_lost() {
+    let Some(cluster) = start("sweep-retries") else { return };
+    let options = ["--reset", "--late-by", "2s", "--worker", &program("retrying-worker")];
+
+    let swept = verdict(&sweep(&cluster, "push", &options), 1);
+    let cases = list(&swept["cases"]);
+    let abandoned =
+        cases.iter().find(|it| it["fate"] == "not-reached").unwrap_or_else(|| panic!("{swept:#}"));
+    has(&abandoned["why"], "its job waits for a retry");
+    assert!(
+        list(&swept["findings"]).iter().all(|it| it["failure"].to_string().contains("BLPOP")),
+        "{swept:#}"
+    );
+
+    let named = format!("--case={}", abandoned["case"].as_str().unwrap());
+    verdict(&sweep(&cluster, "push", &[&options[..], &[&named]].concat()), 0);
+}
+
+#[test]
+#[ignore = "nightly"]
 fn a_late_order_is_no_loss_and_a_late_duplicate_is_found() {
     let Some(cluster) = start("sweep-late") else { return };
     let cases = ["request-lost", "answer-lost"].map(|failure| format!("--case={failure}:{INSERT}"));

@@ -328,7 +328,7 @@ impl Runner<'_> {
             }
         }
 
-        let goes_on = is_alive && !tried.runs[0].is_deferred;
+        let goes_on = is_alive && !tried.runs[0].is_deferred && !tried.runs[0].is_abandoned;
         let is_new = !self.has_rules() && !self.new_clauses(&tried.runs).is_empty();
         if goes_on && self.renew(&tried.runs[0]).await? && is_new {
             self.corroborate(tried, FOR_NEW).await?;
@@ -337,7 +337,10 @@ impl Runner<'_> {
         // A student's program is wrong if it has once spoilt the data, whatever a second run would do.
         let is_of_data =
             |harm: &Harm| matches!(harm.damage, Damage::Lost | Damage::Doubled | Damage::Broken(_));
-        let is_proved = self.options.rubric.is_some() && tried.runs[0].harm.as_ref().is_some_and(is_of_data);
+        // Nor is a long wait for a job repeated, once the verdict is decided.
+        let is_slow = self.is_decided() && tried.runs[0].waited() > self.baseline.short_wait;
+        let is_proved =
+            (self.options.rubric.is_some() || is_slow) && tried.runs[0].harm.as_ref().is_some_and(is_of_data);
 
         let fate = self.fate(&tried.runs).0;
         if goes_on

@@ -209,9 +209,10 @@ impl Runner<'_> {
 
         cases.iter_mut().for_each(|tried| self.judge_again(tried));
         let mut doubts = std::mem::take(&mut self.baseline.doubts);
+        self.excuse_periodic_writes().await?;
+
         // `--accept` may still clear a finding.
         if self.options.accept || cases.iter().all(|tried| tried.fate != Fate::Harmful) {
-            self.excuse_periodic_writes().await?;
             doubts.extend(self.late_harm(cases).await?);
             if !self.has_rules() && cases.iter().flat_map(|tried| &tried.runs).any(|ran| ran.is_mixed) {
                 doubts.push(

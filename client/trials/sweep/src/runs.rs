@@ -70,6 +70,8 @@ pub(crate) struct Ran {
     pub is_mixed: bool,
     /// True if its job was left in its queue, for the last count to judge.
     pub is_deferred: bool,
+    /// True if its job was left in its queue, for the next reset to remove.
+    pub is_abandoned: bool,
     /// How often workers had started, if its order has been missing for all of `--wait-limit`.
     pub given_up_at: Option<u64>,
     pub differences: Vec<Difference>,
@@ -148,6 +150,8 @@ impl Ran {
             Some(self.orders[0].exit.failure().map_or("its request did not come".to_owned(), |it| {
                 format!("before its request, the command {it}")
             }))
+        } else if self.is_abandoned {
+            Some("its job waits for a retry, and a lost order has already decided the verdict; --all waits for it".to_owned())
         } else if self.is_serial() {
             Some("the second order sent nothing while the first stood still; the application needs a second worker".to_owned())
         } else {

@@ -57,9 +57,20 @@ impl Runner<'_> {
         copies.flat_map(|it| self.queues(it)).any(|store| !self.dead_ends.contains(store))
     }
 
-    /// True if a job may be left to the last count. A loss has decided the verdict, and no reset removes the job.
+    /// True if a lost order has decided the verdict.
+    pub fn is_decided(&self) -> bool {
+        self.proved.contains(&Damage::Lost) && self.counts_orders()
+    }
+
+    /// True if a job may be left to the last count, because no reset removes it.
     fn may_defer(&self) -> bool {
-        self.proved.contains(&Damage::Lost) && self.counts_orders() && !self.options.prepares()
+        self.is_decided() && !self.options.prepares()
+    }
+
+    /// True if the next reset may remove a job that has stored nothing yet. Its case then shows nothing.
+    fn may_abandon(&self, ran: &Ran) -> bool {
+        let is_asked_for = self.options.all || !self.options.cases.is_empty();
+        self.is_decided() && self.options.reset && !is_asked_for && ran.lacks_work
     }
 
     /// The time for which a harm of a case is given the chance to pass. No other case runs meanwhile, so that
@@ -68,6 +79,7 @@ impl Runner<'_> {
         match ran.harm.as_ref().map(|harm| harm.damage) {
             _ if !self.baseline.works_later || ran.is_gone() => Duration::ZERO,
             None | Some(Damage::Lost) if self.awaits_job(ran) && self.may_defer() => Duration::ZERO,
+            Some(Damage::Lost) if self.awaits_job(ran) && self.may_abandon(ran) => Duration::ZERO,
             None | Some(Damage::Lost) if self.awaits_job(ran) => self.options.wait_limit,
             Some(damage @ (Damage::Lost | Damage::Broken(_))) => self.patience(damage),
             // A worker keeps looking at a job that it may not take yet.
@@ -84,6 +96,8 @@ impl Runner<'_> {
     /// Notes what the wait for a case has shown.
     pub fn end_wait(&mut self, ran: &mut Ran) {
         ran.is_deferred = self.awaits_job(ran) && self.may_defer();
+        ran.is_abandoned = self.awaits_job(ran) && self.may_abandon(ran);
+        ran.harm.take_if(|_| ran.is_abandoned);
         if ran.waited() < self.options.wait_limit && !ran.is_gone() {
             return;
         }
