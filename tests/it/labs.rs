@@ -32,7 +32,11 @@ impl Learner {
     }
 
     fn plait(&self, words: &[&str]) -> Ran {
-        let mut command = generous(binary("plait"));
+        self.run(binary("plait"), words)
+    }
+
+    fn run(&self, program: impl AsRef<std::ffi::OsStr>, words: &[&str]) -> Ran {
+        let mut command = generous(program);
         command.args(words).current_dir(&self.home).env("PLAIT_HOME", &self.home).env("NO_COLOR", "1");
         run(
             command

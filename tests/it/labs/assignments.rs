@@ -2,6 +2,7 @@
 
 use super::Learner;
 use crate::surface::check_document;
+use plait_tests::cluster::binary;
 use plait_tests::need;
 use serde_json::{Map, Value};
 use std::process::Command;
@@ -126,6 +127,23 @@ fn a_student_keeps_the_file_sees_the_case_and_exports_each_attempt() {
 
     let exported = learner.plait(&["lab", "export", "--json"]).ok().json();
     assert_eq!(exported["labs"][0]["attempts"].as_array().unwrap().len(), 2, "{exported}");
+}
+
+#[test]
+#[ignore = "nightly"]
+fn a_starved_machine_gives_no_grade() {
+    // Six busy loops share one processor with the grader, and end with it.
+    let starved = r#"
+        taskset -pc "$(grep -Pom1 'Cpus_allowed_list:\s*\K\d+' /proc/self/status)" $$ >/dev/null
+        for _ in 1 2 3 4 5 6; do
+            while kill -0 $$; do :; done >/dev/null 2>&1 &
+        done
+        exec "$0" lab grade 31 --json --timing-scale 1 --command-limit 2s -- sleep 60
+    "#;
+    let learner = Learner::new("starved");
+
+    let ran = learner.run("bash", &["-c", starved, binary("plait").to_str().unwrap()]);
+    assert_eq!((ran.code, &ran.json()["verdict"]), (Some(3), &"unknown".into()), "{ran}");
 }
 
 #[test]
