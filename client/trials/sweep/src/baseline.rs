@@ -66,8 +66,8 @@ pub(crate) struct Baseline {
     pub settle_works: bool,
     /// True if the command works again without `--before`.
     pub is_repeatable: bool,
-    /// The keys of the requests that the first run has sent.
-    pub first_keys: BTreeSet<u32>,
+    /// The key of each request that the first run has sent.
+    pub first_keys: Vec<u32>,
     /// What these runs have shown that the sweep can't see.
     pub doubts: Vec<String>,
 }

@@ -102,7 +102,8 @@ impl Unseen {
         let open = runner.open_writes();
         let Some((write, times)) = open.iter().max_by_key(|(_, times)| *times) else { return };
 
-        let is_of_first = *times == 1 && runner.baseline.first_keys.contains(&write.key);
+        let in_first_order = runner.baseline.first_keys.iter().filter(|key| **key == write.key).count();
+        let is_of_first = *times <= in_first_order as u64;
         let why = match runner.options.reset {
             _ if !is_of_first => {
                 "came late or only in some runs; let --before make the runs alike, or --settle wait longer"
@@ -111,7 +112,8 @@ impl Unseen {
             false => "only the first order has sent; with --reset, that order gets faults too".to_owned(),
             true => format!(
                 "only the first order has sent; --reset can't repeat that order if it changes a table's definition, \
-                 if a process remembers it, or if it has more than {OWN_WRITES_MAX} such writes"
+                 if a process remembers it, or if it has more than {OWN_WRITES_MAX} such writes; \
+                 if they only fill a cache, ignore their table or keys in the accepted file"
             ),
         };
         let writes = counted(open.len() as u64, "write");
