@@ -267,18 +267,24 @@ def grading() -> Iterator[Row]:
         yield "grading", starter.parent.name, {"seconds": seconds(f"plait lab grade {lab} -- python3 {solution}")}
 
 
+def swept(label: str, tables: str, arguments: list[str]) -> Row:
+    with cluster():
+        run(f"plait sql -e {shlex.quote(tables)}")
+        began = time.monotonic()
+        counts = json.loads(subprocess.run(["plait", "sweep", "--json", *arguments], capture_output=True).stdout)["counts"]
+        took = time.monotonic() - began
+    return "sweep", label, {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
+
+
 def sweep() -> Iterator[Row]:
-    """Sweeps one job of Sidekiq, with the defaults of both."""
+    """Sweeps README's checkout, and one job of Sidekiq with the defaults of both."""
+    example = TOP / "tests/examples/shell"
+    yield swept("README's checkout", (example / "tables.sql").read_text(), ["--", str(example / "checkout.sh")])
+
     job = Path(os.environ["PLAIT_HOME"], "job.rb")
     job.write_text(SIDEKIQ_JOB)
-    command = ["plait", "sweep", "--json", "--worker", f"sidekiq -r {shlex.quote(str(job))}", "--", "ruby", str(job)]
-
-    with cluster():
-        run("plait sql -e 'CREATE TABLE orders (id SERIAL PRIMARY KEY, name TEXT)'")
-        began = time.monotonic()
-        counts = json.loads(subprocess.run(command, capture_output=True).stdout)["counts"]
-        took = time.monotonic() - began
-    yield "sweep", "one job of Sidekiq", {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
+    arguments = ["--worker", f"sidekiq -r {shlex.quote(str(job))}", "--", "ruby", str(job)]
+    yield swept("one job of Sidekiq", "CREATE TABLE orders (id SERIAL PRIMARY KEY, name TEXT)", arguments)
 
 
 def simulator() -> Iterator[Row]:
