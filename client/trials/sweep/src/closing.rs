@@ -132,14 +132,19 @@ impl Runner<'_> {
         open
     }
 
-    /// Waits for the idle application to send the rare writes too.
-    async fn excuse_periodic_writes(&mut self) -> Res<()> {
+    /// Waits for the idle application to send the rare writes too. A sweep that is invalid anyway takes that for granted.
+    async fn excuse_periodic_writes(&mut self, is_invalid: bool) -> Res<()> {
         let runs = self.orders_made;
         let may_be_periodic = |(write, times): &(Request, u64)| {
             !write.names_order && write.client != Client::Command && 2 * times <= runs
         };
         if !self.baseline.works_later || !self.open_writes().iter().all(may_be_periodic) {
             return Ok(());
+        }
+
+        if is_invalid {
+            let open = self.open_writes();
+            self.account.enter_idle(open.iter().map(|(write, _)| write));
         }
 
         let began = Instant::now();
@@ -209,10 +214,10 @@ impl Runner<'_> {
 
         cases.iter_mut().for_each(|tried| self.judge_again(tried));
         let mut doubts = std::mem::take(&mut self.baseline.doubts);
-        self.excuse_periodic_writes().await?;
-
         // `--accept` may still clear a finding.
-        if self.options.accept || cases.iter().all(|tried| tried.fate != Fate::Harmful) {
+        let is_invalid = !self.options.accept && cases.iter().any(|tried| tried.fate == Fate::Harmful);
+        self.excuse_periodic_writes(is_invalid).await?;
+        if !is_invalid {
             doubts.extend(self.late_harm(cases).await?);
             if !self.has_rules() && cases.iter().flat_map(|tried| &tried.runs).any(|ran| ran.is_mixed) {
                 doubts.push(
