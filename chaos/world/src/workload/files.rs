@@ -61,6 +61,8 @@ pub struct Files {
 struct Key {
     /// Inodes of the key's files. Each is `None` until a node has returned it.
     files: [Option<Ino>; FILES.len()],
+    /// For each node: true once it has shown that it has the `log` file.
+    has_log: [bool; 3],
     log: List,
     count: List,
     /// History of reads and changes of the `log` file's owner. The owner is checked as a linearizable register.
@@ -247,6 +249,11 @@ impl Files {
             return Err("it has a hole".to_owned());
         }
         let key = &mut self.keys[op.key];
+        key.has_log[end.at.slot.at()] |= matches!(
+            op.kind,
+            What::Make(LOG) | What::Find(LOG) | What::Append | What::ReadLog | What::GetOwner
+        );
+
         let done = |kind| Done { op: n, begun_ns, ended_ns, kind };
         match (op.kind, answer) {
             (What::Make(file) | What::Find(file), Answer::Attr(attr)) => key.files[file] = Some(attr.ino),
@@ -414,7 +421,8 @@ impl Workload for Files {
             }
             What::FindUpload => find(format!("upload-{k}")),
             What::Follow => {
-                let (scene, request) = Scene::follow(n, run.at.slot, file);
+                let (scene, request) =
+                    Scene::follow(n, run.at.slot, file, self.keys[k].has_log[run.at.slot.at()]);
                 op.scene = Some(scene);
                 request
             }

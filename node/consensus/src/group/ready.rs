@@ -299,7 +299,8 @@ impl Member {
         installed: Option<Index>,
     ) {
         let group = &mut self.group;
-        let term = Term(group.raw.raft.term);
+        // Raft may already be in a later term, which only its next `Ready` writes.
+        let (term, _) = group.written_vote;
         group.in_flight.push_back(InFlight { token, term, ready, last, messages, installed });
     }
 

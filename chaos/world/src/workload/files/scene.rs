@@ -58,6 +58,8 @@ enum Asked {
     Name,
     /// The file is open, and the client will look at it this many more times.
     Follow(u8),
+    /// Opens a file that only other nodes have shown. A kernel would look it up first, so this node may lack it.
+    OpenUnseen,
     Close,
 }
 
@@ -115,8 +117,9 @@ impl Scene {
     }
 
     /// Keeps a file open for a while, as `tail -f` does.
-    pub fn follow(n: u64, slot: plait_base::Slot, ino: Ino) -> (Scene, Request) {
-        (Scene::new(n, slot, ino, Default::default(), Asked::Follow(3)), Request::Files(Ask::Open { ino }))
+    pub fn follow(n: u64, slot: plait_base::Slot, ino: Ino, is_seen: bool) -> (Scene, Request) {
+        let asked = if is_seen { Asked::Follow(3) } else { Asked::OpenUnseen };
+        (Scene::new(n, slot, ino, Default::default(), asked), Request::Files(Ask::Open { ino }))
     }
 
     fn second_half(&self) -> Request {
@@ -204,6 +207,8 @@ impl Scene {
             }
             (Asked::LifeAfter, Ok(_)) => return Err("a removed file is gone while it is open".to_owned()),
 
+            (Asked::OpenUnseen, Ok(_)) => (Asked::Follow(2), Request::Files(Ask::Ask(Query::Attr { ino }))),
+            (Asked::OpenUnseen, Err(Errno::NotFound)) => return Ok(None),
             (Asked::Follow(0), Ok(_)) => (Asked::Close, Request::Files(Ask::Close { ino })),
             (Asked::Follow(left), Ok(_)) => {
                 (Asked::Follow(left - 1), Request::Files(Ask::Ask(Query::Attr { ino })))
