@@ -19,6 +19,7 @@ mod models;
 mod names;
 mod recoveries;
 mod settings;
+mod terms;
 mod written;
 
 pub use bad::BadPlan;

@@ -143,7 +143,7 @@ impl Bug {
                 | O::LogCutUnderTransfer => &["recovery"],
                 O::PinnedApart => &["chain", "count", "panic", "reseed", "ack", "ledger"],
                 O::ApplyPanics | O::LargeOperationPanics => &["panic"],
-                O::VoteBeforeSync | O::TermBeforeSync | O::CommittedCountsAsStored => &["promise"],
+                O::VoteBeforeSync | O::TermBeforeSync | O::TermCountedEarly | O::CommittedCountsAsStored => &["promise"],
                 // The flipped bit may be in a term, a vote, an index or a client's data.
                 O::FrameNotChecked => &[
                     "chain", "panic", "refused", "reseed", "commit", "leader", "ack", "ledger", "lease",
@@ -213,6 +213,7 @@ impl Bug {
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(order::Bug::GrantsToLaggards) => "laggards",
             Bug::Order(order::Bug::ForeignCursorServed) => "donors",
+            Bug::Order(order::Bug::TermCountedEarly) => "terms",
             Bug::Order(
                 order::Bug::LearnerServes
                 | order::Bug::LearnerCounted

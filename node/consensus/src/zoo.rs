@@ -128,4 +128,6 @@ plait_base::planted_bugs! {
     LargeOperationPanics,
     /// A donor continues a transfer that its earlier process has begun, so the receiver misses keys of the cache.
     ForeignCursorServed,
+    /// A new term counts as durable with the last write before the one that has it.
+    TermCountedEarly,
 }

@@ -18,7 +18,7 @@ use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 32] = [
+pub const PROFILES: [&str; 33] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -46,6 +46,7 @@ pub const PROFILES: [&str; 32] = [
     LARGE_CACHE,
     "laggards",
     "donors",
+    "terms",
     SMALL_DISKS,
     "sql-model",
     "cache-model",
@@ -175,6 +176,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         LARGE_CACHE => super::floods::with_large_cache(plan),
         "attributes" => super::attributes::looking_up(plan),
         "donors" => super::donors::restarting(plan),
+        "terms" => super::terms::changing(plan),
         "laggards" => super::laggards::crashing(plan),
         SMALL_DISKS => super::small_disks::with_small_disks(plan),
         "names" => namesakes(plan),
@@ -203,7 +205,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "probes" if seed % 3 != 1 => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW, KILL_ALL, POWER_OFF]),
         "single" => faults_among(seed, &kinds_for_one_node(seed), Some(1)),
         "gaps" | "backups" | "handovers" | "probes" | "attributes" | "laggards" | FLOODS | LARGE_CACHE
-        | SMALL_DISKS | RECOVERIES | "donors" => Vec::new(),
+        | SMALL_DISKS | RECOVERIES | "donors" | "terms" => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ if model::NAMES.contains(&profile) => faults(seed, &kinds),

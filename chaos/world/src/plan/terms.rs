@@ -1,0 +1,41 @@
+//! The profile `terms`: one node after another misses an election, and learns the new term while it cuts its log.
+//!
+//! Its disk is slow, so heartbeats arrive between the write of the cut and the write of the term.
+
+use super::{Fault, FaultKind, Plan};
+use plait_base::Draws;
+
+const FIRST_MS: u64 = 2000;
+const LAST_MS: u64 = 26_000;
+/// Long enough for the others to elect a leader.
+const PAUSED_MS: (u64, u64) = (600, 900);
+const RUNNING_MS: (u64, u64) = (300, 600);
+/// Longer than the time between two heartbeats.
+const SYNC_US: (u64, u64) = (40_000, 120_000);
+
+pub(super) fn changing(mut plan: Plan) -> Plan {
+    // A checkpoint is nearly always under way, and each one cuts the log.
+    (plan.limits.checkpoint_log_bytes, plan.limits.log_bytes_max) = (64, 0);
+    plan.disk.kv_us = 5000;
+
+    plan.faults = faults(&mut Draws::new(plan.seed, "plan.terms", 0));
+    plan
+}
+
+fn faults(draws: &mut Draws) -> Vec<Fault> {
+    let mut faults = Vec::new();
+    let mut at_ms = FIRST_MS;
+    while at_ms < LAST_MS {
+        let node = draws.between(1, 3) as u8;
+        let resumed_ms = at_ms + draws.between(PAUSED_MS.0, PAUSED_MS.1);
+        let next_ms = resumed_ms + draws.between(RUNNING_MS.0, RUNNING_MS.1);
+        let sync_us = draws.between(SYNC_US.0, SYNC_US.1);
+
+        faults.push(((at_ms, resumed_ms), FaultKind::Pause { node }));
+        faults.push(((resumed_ms - 1, next_ms), FaultKind::SlowDisk { node, sync_us }));
+        at_ms = next_ms;
+    }
+
+    let numbered = faults.into_iter().zip(0..);
+    numbered.map(|(((at_ms, until_ms), kind), id)| Fault { id, at_ms, until_ms, kind }).collect()
+}
