@@ -515,10 +515,15 @@ impl World {
         }
     }
 
-    pub(super) fn hung_up(&mut self, _slot: Slot, session: SessionId) {
+    pub(super) fn hung_up(&mut self, slot: Slot, session: SessionId) {
         let Some(c) = self.clients.iter().position(|c| c.session.is_some_and(|(s, _)| s == session)) else {
             return;
         };
+        // A client that roams has a session of this number on each node that it has used.
+        if self.clients[c].running.as_ref().is_some_and(|running| running.at.slot != slot) {
+            return;
+        }
+
         self.check_hangup(c);
         self.clients[c].session = None;
         if self.clients[c].running.as_ref().is_some_and(|r| r.waiting.is_some()) {

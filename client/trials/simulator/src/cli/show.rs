@@ -135,7 +135,7 @@ pub fn list(as_json: bool) {
             bugs.iter().map(|b| json!({ "name": b.name(), "room": b.room(), "built": b.built() })).collect();
         let value = json!({
             "schema": "plait.chaos-list/1",
-            "profiles": PROFILES,
+            "profiles": PROFILES[..],
             "workloads": plait_world::workload::names(),
             "faults": FaultKind::NAMES,
             "invariants": invariants,
