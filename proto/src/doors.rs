@@ -6,6 +6,7 @@
 //! To add a door, add a row here. If nodes serve the door, also add a file for it in `node/host/src/edge/`.
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 
 /// Describes a door: a TCP port on which clients are served.
 #[derive(Debug)]
@@ -80,8 +81,21 @@ pub static SQL_FRONT: Door = Door {
 pub const SQL_READER_OFFSET: u16 = 4;
 
 /// The file with the address that Sentinels name in place of the primary's. It lies beside the nodes' admin sockets,
-/// and exists during a sweep.
+/// and exists during a sweep, and while a fault is aimed at the cache.
 pub const ANNOUNCED_PRIMARY_FILE: &str = "announced-primary";
+
+/// A file beside it that says: a Sentinel has sent a client to a node's own port.
+pub const BYPASSED_PROXY_FILE: &str = "bypassed-proxy";
+
+/// The address that a Sentinel must name in place of the primary's. If there is none, notes that its client bypasses the proxy.
+pub fn announced_primary(run_dir: &Path) -> Option<String> {
+    let announced = std::fs::read_to_string(run_dir.join(ANNOUNCED_PRIMARY_FILE)).ok();
+    if announced.is_none() && run_dir.is_absolute() {
+        // Without the note, a later aim only misses this client.
+        let _ = std::fs::write(run_dir.join(BYPASSED_PROXY_FILE), "");
+    }
+    announced
+}
 
 /// All doors, in the order in which they are shown.
 pub static DOORS: [&Door; 8] = [&SQL_FRONT, &SQL, &CACHE_FRONT, &CACHE, &REPLICA, &SENTINEL, &GRPC, &HTTP];

@@ -1,7 +1,12 @@
 //! Plait as a service for other hosts: its settings, its first data, and the guide to Compose.
 
+mod addresses;
 mod clients;
 mod compose;
+mod defaults;
+mod image;
+mod scripts;
+mod seeds;
 
 use plait_tests::cluster::{Cluster, Running};
 use plait_tests::wait;

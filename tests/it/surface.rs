@@ -122,7 +122,19 @@ fn variables(text: &str) -> impl Iterator<Item = String> {
 fn image(source: &Path, surface: &mut Surface) {
     let read = |path: &str| std::fs::read_to_string(source.join(path)).expect("it is in the tree");
 
-    for (instruction, values) in read("Containerfile").lines().filter_map(|line| line.split_once(' ')) {
+    // A user may be named by the number that the image gives it.
+    let mut recipe = read("Containerfile");
+    if recipe.contains("useradd --uid 1000 ") {
+        let name = recipe
+            .lines()
+            .find(|line| line.contains("useradd"))
+            .unwrap()
+            .split_whitespace()
+            .rfind(|it| *it != "\\");
+        recipe = recipe.replace("\nUSER 1000\n", &format!("\nUSER {}\n", name.unwrap()));
+    }
+
+    for (instruction, values) in recipe.lines().filter_map(|line| line.split_once(' ')) {
         if ["USER", "WORKDIR", "VOLUME", "EXPOSE", "CMD"].contains(&instruction) {
             surface.extend(values.split(' ').map(|value| format!("image {instruction} {value}")));
         }

@@ -143,7 +143,9 @@ impl Bug {
                 | O::LogCutUnderTransfer => &["recovery"],
                 O::PinnedApart => &["chain", "count", "panic", "reseed", "ack", "ledger"],
                 O::ApplyPanics | O::LargeOperationPanics => &["panic"],
-                O::VoteBeforeSync | O::TermBeforeSync | O::TermCountedEarly | O::CommittedCountsAsStored => &["promise"],
+                O::VoteBeforeSync | O::TermBeforeSync | O::TermCountedEarly | O::CommittedCountsAsStored => {
+                    &["promise"]
+                }
                 // The flipped bit may be in a term, a vote, an index or a client's data.
                 O::FrameNotChecked => &[
                     "chain", "panic", "refused", "reseed", "commit", "leader", "ack", "ledger", "lease",

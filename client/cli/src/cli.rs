@@ -11,8 +11,8 @@ mod usage;
 
 pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
 pub use load::{LoadArgs, LoadVerb};
-pub(crate) use up::RealArgs;
 pub use up::UpArgs;
+pub(crate) use up::{INIT_IDS, RealArgs};
 
 use crate::say::{Color, Progress, Say};
 use crate::verb;
@@ -492,7 +492,7 @@ pub fn parse<C: Parser>() -> Result<C, ExitCode> {
     parse_words(&C::command(), &std::env::args_os().collect::<Vec<_>>())
 }
 
-fn parse_words<C: Parser>(grammar: &clap::Command, words: &[OsString]) -> Result<C, ExitCode> {
+pub(crate) fn parse_words<C: Parser>(grammar: &clap::Command, words: &[OsString]) -> Result<C, ExitCode> {
     strictly(grammar, words).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
             let _ = error.print();

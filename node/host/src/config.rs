@@ -4,9 +4,11 @@
 //! `plait-node config`. An unknown key is refused, with a suggestion.
 
 mod knobs;
+mod ports;
 mod setting;
 
 pub use knobs::{KNOBS, Knob};
+pub use ports::PortMap;
 pub use setting::Setting;
 
 use plait_base::{ClusterId, Index, Slot};
@@ -54,6 +56,9 @@ pub struct Config {
     pub listen_address: Ipv4Addr,
     /// The name of this host for the clients that come there.
     pub advertise_host: String,
+    /// The ports at which those clients reach the cache, where they differ.
+    pub advertise_ports: PortMap,
+    pub proxy: Proxy,
     pub limits: Limits,
     pub host: Host,
     /// True for the forced recovery of a lost majority. Only `plait-node bootstrap` sets it.
@@ -62,6 +67,13 @@ pub struct Config {
     pub avoid: Option<Index>,
     /// The source (`file` or `flag`) of each key that was set. All other keys have their defaults.
     pub origin: BTreeMap<&'static str, &'static str>,
+}
+
+/// Further ports of the cluster's proxies, or 0. Only the supervisor reads them.
+#[derive(Debug, Clone, Default)]
+pub struct Proxy {
+    pub sql_port: u16,
+    pub cache_port: u16,
 }
 
 /// The addresses at which a node listens. An empty address disables that listener.
@@ -165,6 +177,10 @@ pub struct Sql {
     pub memory_bytes_max: Option<u64>,
     /// The value of `innodb_snapshot_isolation` with which sessions begin.
     pub snapshot_isolation: bool,
+    /// The time zone, the SQL mode and the isolation level with which sessions begin.
+    pub globals: plait_sql::Globals,
+    /// True while n1 alone takes writes, and loads a new cluster's first files with the ids of a single server.
+    pub consecutive_ids: bool,
     /// Passwords by user.
     pub users: BTreeMap<String, String>,
     /// True if clients are offered TLS, provided that the two PEM files are named.
@@ -321,6 +337,8 @@ impl Default for Config {
                 collation: plait_sql::Collation::default(),
                 memory_bytes_max: None,
                 snapshot_isolation: true,
+                globals: plait_sql::Globals::default(),
+                consecutive_ids: false,
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
                 tls: true,
                 tls_cert: String::new(),
@@ -331,6 +349,8 @@ impl Default for Config {
             nodes: 3,
             listen_address: Ipv4Addr::LOCALHOST,
             advertise_host: String::new(),
+            advertise_ports: PortMap::default(),
+            proxy: Proxy::default(),
             limits: Limits::default(),
             host: Host::default(),
             bootstrap: false,
@@ -484,6 +504,24 @@ impl Config {
             }
             None => vec![address.clone()],
         }
+    }
+
+    /// The host and the port by which other hosts reach an address of this one.
+    pub fn advertised(&self, address: &str) -> String {
+        let host = match self.advertise_host.as_str() {
+            _ if self.listen_address == Ipv4Addr::LOCALHOST => return address.to_owned(),
+            "" => self.listen_address.to_string(),
+            host => host.to_owned(),
+        };
+        let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok()).unwrap_or(0);
+        format!("{host}:{}", self.advertise_ports.outer(port))
+    }
+
+    /// The cache's configuration, with the addresses that `ROLE` and `INFO` name.
+    pub fn advertised_cache(&self) -> Cache {
+        let [primaries, replicas] = [&self.cache.primaries, &self.cache.replicas]
+            .map(|addresses| addresses.each_ref().map(|address| self.advertised(address)));
+        Cache { primaries, replicas, ..self.cache.clone() }
     }
 
     /// The configuration with which the node runs: times are multiplied by the timing scale.

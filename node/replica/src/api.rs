@@ -260,6 +260,8 @@ pub struct Config {
     pub bootstrap: bool,
     /// True if this node, n1, is the whole cluster. One disk then suffices for a write, and ids rise in steps of one.
     pub single: bool,
+    /// True if this node assigns all ids, in steps of one, as the only node of a cluster does. No other node may insert rows meanwhile.
+    pub has_dense_ids: bool,
     /// A log entry that has crashed this node twice, and must not be applied again. When the node reaches this
     /// entry, it keeps running but stops taking part in the cluster. Clients get an error that explains why.
     pub avoid: Option<Index>,

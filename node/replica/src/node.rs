@@ -563,7 +563,7 @@ pub(crate) fn local(config: &Config) -> Local {
         .with_held_max(config.limits.held_bytes_max)
         .with_budget(config.limits.budget.clone());
     local.piece_bytes = config.limits.writeset_piece_bytes;
-    if config.single {
+    if config.single || config.has_dense_ids {
         local = local.with_dense_ids();
     }
     if config.limits.row_queues {

@@ -219,6 +219,7 @@ impl Table {
             nonce: 5 + self.tickets,
             bootstrap,
             single: false,
+            has_dense_ids: false,
             avoid,
             reads,
             galera_compat: false,

@@ -35,6 +35,8 @@ pub struct Counts {
     pub(crate) called: u64,
     pub(crate) prepared: u64,
     pub(crate) executed: u64,
+    /// Values that were drawn for AUTO_INCREMENT columns.
+    pub(crate) generated_ids: u64,
 }
 
 impl Counts {
@@ -58,12 +60,14 @@ impl Counts {
         self.called += other.called;
         self.prepared += other.prepared;
         self.executed += other.executed;
+        self.generated_ids += other.generated_ids;
     }
 
     pub(crate) fn rows(&self) -> impl Iterator<Item = (&'static str, u64)> {
         KINDS.iter().map(|(name, _)| *name).zip(self.kinds).chain([
             ("Com_stmt_execute", self.executed),
             ("Com_stmt_prepare", self.prepared),
+            ("Generated_ids", self.generated_ids),
             ("Queries", self.questions + self.called),
             ("Questions", self.questions),
         ])

@@ -52,6 +52,7 @@ pub use request::{
 };
 pub use risks::Risks;
 pub use session::draws::{DrawLog, Drawn};
+pub use session::globals::{CONFIGURED_GLOBALS, Globals};
 pub use session::named::READ_LOCK;
 pub use session::sending::PIECE_BYTES;
 pub use session::{Context, Progress, RETRIES_MAX, Session};

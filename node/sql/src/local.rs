@@ -4,6 +4,7 @@ use crate::contention::row_locks::RowLockTable;
 use crate::execute::held::Held;
 use crate::program::Programs;
 use crate::risks::Risks;
+use crate::session::globals::Globals;
 use crate::statement::cache::Plans;
 use plait_base::{Budget, Seqno, Slot};
 use plait_store::IdBlocks;
@@ -29,8 +30,8 @@ pub struct Local {
     /// The memory that was allocated for `plans` and `programs` since they were last emptied.
     cached_bytes: u64,
     pub(crate) held: Held,
-    /// The value of `SET GLOBAL long_query_time`, in microseconds.
-    pub(crate) slow_us: Option<u64>,
+    /// The values of `SET GLOBAL`.
+    pub(crate) globals: Globals,
 }
 
 impl Local {
@@ -46,7 +47,7 @@ impl Local {
             programs: Programs::default(),
             cached_bytes: 0,
             held,
-            slow_us: None,
+            globals: Globals::default(),
         }
     }
 
@@ -61,7 +62,7 @@ impl Local {
         Local { held: Held::new(self.held.max(), budget), ..self }
     }
 
-    /// For the only node of a cluster: ids rise in steps of one.
+    /// For a node that alone takes writes: ids rise in steps of one.
     pub fn with_dense_ids(self) -> Local {
         Local { ids: self.ids.anew(true), ..self }
     }

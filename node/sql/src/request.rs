@@ -120,6 +120,8 @@ pub struct Client {
     pub home: String,
     /// The server's default collation. It is also the home database's, until a statement alters that.
     pub collation: Collation,
+    /// The configured values of system variables. Its time zone is also the zone `SYSTEM`.
+    pub globals: crate::Globals,
     /// The number of the collation that the client asked for when it connected; 0 if it asked for none.
     pub handshake_collation: u16,
     /// The value of `max_allowed_packet`; `None` means 16 MiB.

@@ -14,6 +14,7 @@ pub(crate) mod collations;
 mod definitions;
 pub(crate) mod draws;
 pub(crate) mod env;
+pub(crate) mod globals;
 mod job;
 mod known;
 mod lease;
@@ -330,13 +331,13 @@ impl Session {
         if let Some(job) = self.job.as_mut().filter(|_| self.vars.access.is_limited()) {
             job.rest_on_objects(store, ctx);
         }
-        self.vars.global_slow_us = local.slow_us;
+        self.vars.globals = local.globals.clone();
         if let Some(Ok(Verdict::Done { seqno, .. })) = self.job.as_ref().and_then(|job| job.verdict.as_ref())
         {
             local.committed(*seqno);
         }
         let progress = self.go_on(store, local, ctx, budget);
-        local.slow_us = self.vars.global_slow_us;
+        local.globals = self.vars.globals.clone();
         local.risks.take(&mut self.vars, store, ctx.now.wall);
         let phase = self.job.as_ref().map(|job| &job.phase);
         self.settle_locks(!matches!(phase, Some(Phase::Work(_) | Phase::Commit { .. })), local, ctx);
@@ -618,9 +619,11 @@ impl Session {
                     Err(error) => job.fail_or_await_lease(error, Action::Use(name), ctx),
                 }
             }
-            Action::Set { state, global_slow_us } => {
+            Action::Set { state, globals } => {
                 self.vars.state = state;
-                self.vars.global_slow_us = global_slow_us.unwrap_or(self.vars.global_slow_us);
+                if let Some(globals) = globals {
+                    self.vars.globals = globals;
+                }
                 self.act(job, crate::script::done(), store, ctx)
             }
             Action::Answer(result) => {

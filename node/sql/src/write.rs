@@ -386,6 +386,7 @@ impl RowWrite {
         if let Some(at) = info.def.auto_increment.filter(|at| self.new.get(*at) == Some(&Value::Null)) {
             self.drew = cx.env.new_id(table, ids, left)?;
             self.new[at] = Value::Int(self.drew);
+            cx.env.vars.counts.generated_ids += 1;
         }
         // A key is made only of values that fit.
         match self.rules.exact {

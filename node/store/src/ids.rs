@@ -8,15 +8,18 @@
 //! Invariant: each id lies in a block that was reserved since the node last started. Blocks of one class
 //! never overlap, and contain no id of the class that was used before the reservation.
 //! The ids of one multi-row INSERT are a *run*: they are taken together, so each is three above the one before.
-//! The only node of a cluster has *dense* ids: it also uses the two numbers below each id of its blocks.
+//! A node that alone takes writes has *dense* ids: it also uses the two numbers below each id of its blocks.
 //! Not here: ids without gaps, or ascending ids over all nodes. As long as the column's type has enough ids
 //! left, a node's new ids start above the highest id it has seen in the table, as in a Galera cluster.
+
+mod counter;
 
 use crate::apply::id_above;
 use crate::op::Op;
 use crate::store::Store;
 use crate::table::{Table, TableId};
 use crate::zoo::{self, Bug};
+use counter::Counter;
 use plait_base::{Bytes, Slot};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -56,13 +59,32 @@ struct Blocks {
 }
 
 /// The evenly spaced ids of one statement. Ids that the statement does not use are lost, as in MySQL.
+///
+/// Dense ids have the gaps that InnoDB leaves, because seed data may count on the ids after them.
 #[derive(Debug, Default)]
 pub struct IdRun {
     next: i64,
     step: i64,
     left: u64,
-    /// True once a block was requested for this run.
-    has_asked: bool,
+    /// The lower bound with which a block was last requested for this run.
+    asked_above: Option<i64>,
+    /// The last id that was taken from a block.
+    end: i64,
+    counter: Counter,
+}
+
+impl IdRun {
+    /// `rows` is `None` if InnoDB would not know their number in advance, as with INSERT … SELECT.
+    pub fn of_rows(rows: Option<u64>) -> IdRun {
+        IdRun { counter: Counter::new(rows), ..IdRun::default() }
+    }
+
+    /// Lets the next row have the dense id that a row has drawn and then not stored.
+    pub fn reuse(&mut self, id: i64) {
+        if self.step == 1 && id > 0 && self.next == id.saturating_add(1) {
+            (self.next, self.left) = (id, self.left + 1);
+        }
+    }
 }
 
 /// Which numbers are ids of this node, in one table.
@@ -174,13 +196,42 @@ impl IdBlocks {
     /// ids for all of them. `None` means that a block must be reserved first. If the column's type has too few ids left
     /// for all rows, they get single ids.
     pub fn next_of_run(&mut self, store: &Store, table: TableId, run: &mut IdRun, rows: u64) -> Option<i64> {
+        let id = self.take_for_run(store, table, run, rows)?;
+        run.counter.draw(id, rows);
+        run.end = run.end.max(id);
+        Some(id)
+    }
+
+    /// Ends a statement. The next dense id is the one that InnoDB would give.
+    pub fn finish(&mut self, store: &Store, table: TableId, run: &IdRun) {
+        let Some(table) = store.tables.get(&table).filter(|table| self.class(table).step == 1) else {
+            return;
+        };
+        let Some(blocks) = self.tables.get_mut(&table.info().ids_of) else { return };
+        let Some(last) = run.counter.last() else { return };
+
+        // The run's unused ids return to their block, unless a later id has been taken.
+        if blocks.given == run.end && last < run.end {
+            blocks.given = last;
+            if let Some((next, _)) = blocks.left.front_mut().filter(|(next, _)| *next - 1 == run.end) {
+                *next = last + 1;
+            }
+        }
+        blocks.given = blocks.given.max(last.min(table.info().last_id()));
+    }
+
+    fn take_for_run(&mut self, store: &Store, table: TableId, run: &mut IdRun, rows: u64) -> Option<i64> {
         if run.left == 0 {
             let (slot, of) = (self.slot, store.tables.get(&table)?);
             let (class, blocks) = (self.class(of), self.tables.entry(of.info().ids_of).or_default());
             let span = i64::try_from(rows).unwrap_or(i64::MAX).saturating_mul(class.step);
             // A block that was reserved for this run is used even if other nodes have passed it meanwhile. Otherwise a
             // long run might never get its ids.
-            let above = if run.has_asked { blocks.given } else { blocks.above(class, of) };
+            let above = match run.asked_above {
+                Some(asked) if class.step == 1 => blocks.given.max(asked),
+                Some(_) => blocks.given,
+                None => blocks.above(class, of),
+            };
             if rows <= 1 || zoo::on(Bug::IdsInterleaved) {
                 return self.next_id(store, table);
             }
@@ -190,28 +241,14 @@ impl IdBlocks {
                     return self.next_id(store, table);
                 }
                 blocks.left.retain(|(_, last)| *last > above);
-                (blocks.wanted, run.has_asked) = (rows, true);
+                (blocks.wanted, run.asked_above) = (rows, Some(blocks.above(class, of)));
                 return None;
             };
-            (run.next, run.step, run.left) = (first, class.step, rows);
+            (run.next, run.step, run.left, run.end) = (first, class.step, rows, blocks.given);
         }
         let id = run.next;
         (run.next, run.left) = (id.saturating_add(run.step), run.left - 1);
         Some(id)
-    }
-
-    /// Makes the last assigned id available again. The caller guarantees that no client has seen it. Does nothing if
-    /// `id` is 0.
-    pub fn give_back(&mut self, store: &Store, table: TableId, id: i64) {
-        let Some(table) = store.tables.get(&table) else { return };
-        let (step, blocks) = (self.class(table).step, self.tables.get_mut(&table.info().ids_of));
-        if let Some(blocks) = blocks.filter(|blocks| id > 0 && blocks.given == id) {
-            blocks.given = id - step;
-            match blocks.left.front_mut() {
-                Some((next, _)) if *next == id.saturating_add(step) => *next = id,
-                _ => blocks.left.push_front((id, id)),
-            }
-        }
     }
 
     /// Builds the operation that reserves another block of ids.
@@ -226,7 +263,10 @@ impl IdBlocks {
         // If several sessions request a block at the same time, only the first requests a large one.
         let first = blocks.asked_at.replace(blocks.reserved) != Some(blocks.reserved);
         let count = if first { blocks.reserved.min(left.unsigned_abs()).clamp(1, most) } else { 1 };
-        let count = count.max(std::mem::take(&mut blocks.wanted));
+        // A block counts the ids of one class, and has three dense ids for each.
+        let wanted = std::mem::take(&mut blocks.wanted);
+        let count =
+            count.max(if class.step == 1 { wanted.saturating_sub(1).div_ceil(3) + 1 } else { wanted });
         Op::Reserve { table: id, slot, above, count }.encode()
     }
 

@@ -94,25 +94,27 @@ impl Compose {
     fn each_open_port_needs_a_login(&self) {
         let listeners =
             run(&mut self.on("plait", "ss -Hltn not src 127.0.0.1 | grep -oP ':\\K\\d+'"), WAIT_MAX).ok();
-        assert_eq!(listeners.out.lines().count(), 19, "{}", listeners.out);
+        assert_eq!(listeners.out.lines().count(), 21, "{}", listeners.out);
 
         for port in listeners.out.lines() {
             let sql = format!("mariadb -h plait -P {port} -e 'SELECT 1' -u");
             let cache = format!("redis-cli -h plait -p {port}");
             let grpc = format!("curl -si --http2-prior-knowledge -X POST plait:{port}");
-            let attempts = match port.parse::<u16>().unwrap() - 13300 {
-                0 => vec![
+            let attempts = match port.parse::<u16>().unwrap() {
+                13300 => vec![
                     ("curl -si plait:13300/api/past".to_owned(), "401 Unauthorized"),
                     ("curl -si -H Host:example.org plait:13300".to_owned(), "403 Forbidden"),
                     ("curl -si -H Origin:http://app plait:13300".to_owned(), "403 Forbidden"),
                 ],
-                4 | 6 | 11..=13 => {
+                3306 | 13304 | 13306 | 13311..=13313 => {
                     ["plait", "plait -pplait", "root"].map(|login| (format!("{sql} {login}"), "1045")).into()
                 }
-                7 | 21..=23 | 61..=63 | 71..=73 => ["INFO", "HELLO 3", "-a plait ROLE"]
-                    .map(|words| (format!("{cache} {words}"), "NOAUTH"))
-                    .into(),
-                51..=53 => [
+                6379 | 13307 | 13321..=13323 | 13361..=13363 | 13371..=13373 => {
+                    ["INFO", "HELLO 3", "-a plait ROLE"]
+                        .map(|words| (format!("{cache} {words}"), "NOAUTH"))
+                        .into()
+                }
+                13351..=13353 => [
                     "plait.client.v1.Client/Session",
                     "grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
                     "grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",

@@ -4,6 +4,25 @@ use plait_base::lexer::{Kind, Lexer};
 use plait_check::{Ask, Format, Workload};
 use plait_wire::mysql::{literal, split};
 
+const COMMANDS: &str = "charset clear connect delimiter ego exit go help nopager notee nowarning pager print prompt quit rehash \
+                        sandbox status tee use warnings";
+
+/// True if the client would take a part of the script for one of its commands, or for a comment where the server would not.
+fn has_command(script: &[u8]) -> bool {
+    let mut is_first = true;
+    Lexer::resume(script, 0).filter(|token| token.kind != Kind::Comment).any(|token| {
+        let text = &script[token.start..token.end];
+        let is_command = COMMANDS.split(' ').any(|name| name.as_bytes().eq_ignore_ascii_case(text));
+        let was_first = std::mem::replace(&mut is_first, text == b";");
+        text == b"\\" || was_first && (is_command || script[token.start..].starts_with(b"--"))
+    })
+}
+
+fn with_line_feeds(script: &[u8]) -> Vec<u8> {
+    let is_kept = |at: &usize| !script[*at..].starts_with(b"\r\n");
+    (0..script.len()).filter(is_kept).map(|at| script[at]).collect()
+}
+
 /// No statement has a quote or comment that is open, and none makes the conversion to text panic. Without the client's own commands,
 /// the statements together have the same tokens as the whole script, so nothing that was a comment runs.
 pub fn sql_script(script: &[u8]) {
@@ -11,29 +30,20 @@ pub fn sql_script(script: &[u8]) {
     let tokens = |bytes: &[u8]| -> Vec<Vec<u8>> {
         let code =
             Lexer::resume(bytes, 0).filter(|token| !matches!(token.kind, Kind::Comment | Kind::Sign(b';')));
-        code.map(|token| bytes[token.start..token.end].to_vec()).collect()
+        let mut all: Vec<_> = code.map(|token| bytes[token.start..token.end].to_vec()).collect();
+        all.retain(|token| !token[0].is_ascii_control());
+        all
     };
     let has = |part: &[u8]| script.windows(part.len()).any(|bytes| bytes.eq_ignore_ascii_case(part));
     let is_old_macintosh = has(b"\r") && !has(b"\n");
     // The lexer leaves the end of `/*! … */` to the parser, and `--` at the end of a text begins a comment.
     if !(is_old_macintosh
-        || [
-            &b"delimiter"[..],
-            b"use ",
-            b"use\t",
-            b"use`",
-            b"\\g",
-            b"\xef\xbb\xbf",
-            b"999999\\-",
-            b"*/*",
-            b"--;",
-        ]
-        .into_iter()
-        .any(has))
+        || has_command(script)
+        || [&b"\xef\xbb\xbf"[..], b"*/*", b"--;"].into_iter().any(has))
     {
         assert_eq!(
             statements.iter().flat_map(|statement| tokens(&statement.bytes)).collect::<Vec<_>>(),
-            tokens(script)
+            tokens(&with_line_feeds(script))
         );
     }
     for statement in statements {

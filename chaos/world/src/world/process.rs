@@ -63,6 +63,7 @@ impl World {
             nonce: draw::draw(self.plan.seed, draw::stream("nonce"), slot.get().into(), life.into()) | 1,
             bootstrap: host.bootstraps_since.is_some(),
             single: self.plan.single,
+            has_dense_ids: false,
             avoid,
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,

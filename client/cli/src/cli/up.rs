@@ -2,6 +2,8 @@
 
 use clap::{ArgMatches, Args, Command, FromArgMatches};
 
+pub(crate) const INIT_IDS: [&str; 2] = ["strided", "consecutive"];
+
 #[derive(Debug, Default)]
 pub struct UpArgs {
     pub port_base: Option<u16>,
@@ -39,6 +41,9 @@ struct Typed {
     /// Load the .sql and .sql.gz files of this directory into a new cluster, in the order of their names
     #[arg(long, value_name = "DIR", env = "PLAIT_INIT_DIR")]
     init_dir: Option<String>,
+    /// The ids that those files generate: 1, 4, 7 as later, or 1, 2, 3 as on a single server [default: strided]
+    #[arg(long, value_name = "IDS", value_parser = INIT_IDS, env = "PLAIT_INIT_IDS")]
+    init_ids: Option<String>,
     #[command(flatten)]
     real: RealArgs,
 }
@@ -83,6 +88,7 @@ impl FromArgMatches for UpArgs {
             listen_address,
             advertise_host,
             init_dir,
+            init_ids,
             real,
         } = Typed::from_arg_matches(matches)?;
         set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
@@ -91,6 +97,7 @@ impl FromArgMatches for UpArgs {
         set.extend(listen_address.map(|address| format!("listen_address={address}")));
         set.extend(advertise_host.map(|host| format!("advertise_host={host}")));
         set.extend(init_dir.map(|dir| format!("init_dir={dir}")));
+        set.extend(init_ids.map(|ids| format!("init_ids={ids}")));
         set.extend(real.settings());
         Ok(UpArgs { port_base, timing_scale, set })
     }

@@ -19,6 +19,12 @@ pub enum OwnTestsVerb {
     /// Wait for the end of a cluster's owner, and end the cluster
     #[command(hide = true)]
     Reap,
+    /// `plait up` in the image, which also takes the variables and options of MariaDB's image
+    #[command(hide = true, disable_help_flag = true)]
+    ContainerStart {
+        #[arg(last = true)]
+        words: Vec<String>,
+    },
 }
 
 impl OwnTestsVerb {
@@ -33,6 +39,7 @@ pub async fn run(ctx: &Ctx, verb: OwnTestsVerb) -> Res<ExitCode> {
         OwnTestsVerb::Sweep(args) => super::sweep::run(ctx, *args).await,
         OwnTestsVerb::Aim(args) => super::aim::run(ctx, args).await.map(|()| ExitCode::SUCCESS),
         OwnTestsVerb::Run(args) => super::run::run(ctx, args).await,
+        OwnTestsVerb::ContainerStart { words } => Box::pin(super::up::image::run(words)).await,
         OwnTestsVerb::Reap => owner::watch(&ctx.control()).await.map(|()| ExitCode::SUCCESS),
     }
 }

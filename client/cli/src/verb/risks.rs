@@ -7,7 +7,7 @@ use clap::Args;
 use flate2::bufread::MultiGzDecoder;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::risks::{self, Dump, Ignore, Report, Risk, Verdict};
-use plait_wire::mysql::split::{Splitter, Statement};
+use plait_wire::mysql::split::{Item, Splitter, Statement};
 use serde_json::json;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
@@ -86,7 +86,8 @@ fn read(path: &Path) -> Res<Dump> {
             .next("correct the file, or make the dump again")
     };
     let (mut lines, mut splitter, mut dump) = (Lines::new(open(path)?), Splitter::default(), Dump::default());
-    let mut take = |Statement { line, bytes }| {
+    let mut take = |item: Item| {
+        let Statement { line, bytes } = item.into_statement().map_err(|error| unclear(error.to_string()))?;
         dump.statement(&bytes)
             .map_err(|why| unclear(format!("the statement in line {line} can't be read: {why}")))
     };

@@ -2,7 +2,8 @@
 
 pub(super) mod signals;
 
-use crate::cli::{Ctx, RealArgs};
+use super::up::seed::Seed;
+use crate::cli::{Ctx, INIT_IDS, RealArgs};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::{env, owner, up};
@@ -15,6 +16,7 @@ use signals::Ignored;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
+use std::path::PathBuf;
 use std::process::{Command, ExitCode, ExitStatus};
 
 /// The exit codes of `env` and of a shell, for a command that is missing, and for one that can't be run.
@@ -29,6 +31,12 @@ pub struct RunArgs {
     /// Set a key of the nodes' configuration, as in limits.lease=500ms
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// Load the .sql and .sql.gz files of this directory first, in the order of their names
+    #[arg(long, value_name = "DIR")]
+    init_dir: Option<PathBuf>,
+    /// The ids that those files generate: 1, 4, 7 as later, or 1, 2, 3 as on a single server [default: strided]
+    #[arg(long, value_name = "IDS", value_parser = INIT_IDS, env = "PLAIT_INIT_IDS")]
+    init_ids: Option<String>,
     #[command(flatten)]
     real: RealArgs,
     /// The command. It gets the variables of `plait env`, and `plait` means the private cluster in it
@@ -56,12 +64,16 @@ pub(super) fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<
     Ok(command)
 }
 
-async fn serve(ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Result<ExitStatus>> {
+async fn serve(cli: &Ctx, ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Result<ExitStatus>> {
     let ignored = Ignored::now();
     let set = [args.set, args.real.settings()].concat();
-    let up =
-        up::up(ctx, &up::Options { port_base: Some(ANY_BASE), timing_scale: args.timing_scale, set }, None)
-            .await?;
+    let options = up::Options { port_base: Some(ANY_BASE), timing_scale: args.timing_scale, set };
+
+    let mut seed = Seed { dir: args.init_dir, ..Seed::default() };
+    seed.birth.has_consecutive_ids = args.init_ids.as_deref() == Some("consecutive");
+    Box::pin(seed.plant(&cli.at(ctx.place.clone()), &options)).await?;
+
+    let up = up::up(ctx, &options, None).await?;
     up.out.map_or(Ok(()), Err)?;
 
     let command = command(ctx, &args.command, up.cluster.base)?;
@@ -84,7 +96,7 @@ pub(super) async fn run(ctx: &Ctx, args: RunArgs) -> Res<ExitCode> {
     let users_umask = umask(Mode::RWXG | Mode::RWXO);
     let what = format!("can't run {}", args.command[0].display());
 
-    match on_private_cluster(ctx, async |private| serve(private, args, users_umask).await).await? {
+    match on_private_cluster(ctx, async |private| serve(ctx, private, args, users_umask).await).await? {
         Ok(status) => {
             status.signal().into_iter().for_each(signals::share_end);
             // A shell reports a signal in the same way.

@@ -7,6 +7,7 @@ mod file;
 pub(super) mod input;
 mod progress;
 mod prompt;
+pub(super) mod script;
 mod session;
 
 use crate::cli::{Ctx, SqlArgs};
@@ -25,11 +26,12 @@ use plait_library::{Error, Outcome};
 use plait_library::{Rows, Value};
 use plait_wire::mysql::split::{self, Splitter, Statement};
 use progress::Progress;
+use script::{Output, Script};
 use serde_json::json;
 use session::Session;
 use std::fs::File;
-use std::io::{BufReader, IsTerminal, Read};
-use std::os::fd::AsFd;
+use std::io::IsTerminal;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::time::Duration;
@@ -42,15 +44,14 @@ pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
 
 /// Runs the script in a file.
 pub(crate) async fn run_file(ctx: &Ctx, args: &SqlArgs, path: &Path) -> Res<()> {
-    let file = if path.is_dir() { Err(std::io::ErrorKind::IsADirectory.into()) } else { File::open(path) };
-    let file = file.map_err(|error| {
+    let file = script::open_file(path).map_err(|error| {
         Fail::usage(format!("can't read '{}'", path.display()), error.to_string())
             .next("correct the file's name; if it is a statement, put -e before it")
     })?;
-    run_on(ctx, args, Some(file)).await
+    run_on(ctx, args, Some((file, path))).await
 }
 
-async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
+async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<(File, &Path)>) -> Res<()> {
     let is_typed = args.execute.is_none() && file.is_none() && std::io::stdin().is_terminal();
     let _clock = if is_typed { None } else { ctx.say.clock() };
     let cluster = Cluster::load(&ctx.place)?;
@@ -82,23 +83,32 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<File>) -> Res<()> {
 
     let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
     let uses_proxy = args.node.is_none() && may_meet_fault(ctx, &view, is_typed);
-    let mut session = open(ctx, &cluster, slot, uses_proxy).await?;
+    let mut answers = Vec::new();
+    let progress = |fd: BorrowedFd<'_>| Progress::of(fd.try_clone_to_owned().ok()?.into());
+    let output = match (&args.execute, &file) {
+        (Some(_), _) => Output::Kept(&mut answers),
+        (None, Some((file, _))) => Output::Shown(progress(file.as_fd())),
+        (None, None) => Output::Shown(progress(std::io::stdin().as_fd())),
+    };
+
+    let mut script = Script::open(ctx, slot, uses_proxy, output).await?;
     if let Some(aside) = std::env::var_os(plait_sweep::ASIDE_VARIABLE).filter(|_| !cluster.real().is_empty())
     {
         plait_control::home::write(aside.as_ref(), "")?;
     }
+
+    let splitter = &mut Splitter::default();
     match (&args.execute, file) {
         (Some(text), _) => {
-            let mut results = Vec::new();
-            for statement in split::all(text.as_bytes()).map_err(unclear)? {
-                results.push(execute(ctx, &mut session, slot, statement, false).await?);
-            }
-            show(ctx, slot, &results);
+            // No statement runs if a later one is unclear.
+            split::items(text.as_bytes()).map_err(unclear)?;
+            script.run(text.as_bytes(), None, splitter).await?;
+            show(ctx, slot, &answers);
             Ok(())
         }
-        (None, Some(file)) => script(ctx, session, slot, file).await,
-        (None, None) if is_typed => prompt::run(ctx, session, slot, &prompt_name(args.node)).await,
-        (None, None) => script(ctx, session, slot, std::io::stdin()).await,
+        (None, Some((file, path))) => script.run(file, Some(path), splitter).await,
+        (None, None) if is_typed => prompt::run(ctx, script, &prompt_name(args.node)).await,
+        (None, None) => script.run(std::io::stdin(), None, splitter).await,
     }
 }
 
@@ -182,9 +192,14 @@ async fn execute(
         }
         _ => "roll back, and run the whole transaction again",
     };
+    let fail = match fail.why.contains(".memory_bytes_max") {
+        true => fail.next("in a container, raise its limit for memory; docs/guides/compose.md has the sizes"),
+        false => fail,
+    };
     Err(match (&error, error.retry()) {
         (Error::Unknown { .. }, _) => {
-            let next = vec!["check whether it was done before you try again".to_owned()];
+            let mut next = vec!["check whether it was done before you try again".to_owned()];
+            next.extend(fail.next.iter().cloned());
             Fail { next, ..explained(ctx, slot, fail).await }
         }
         (Error::Refused { code: 1047, .. } | Error::Unreachable { .. }, _) => {
@@ -197,6 +212,9 @@ async fn execute(
             fail.next("another transaction has changed the row; run the whole transaction again")
         }
         (_, true) => fail.next(again),
+        _ if fail.why.contains("host.memory_bytes_max") => {
+            fail.next("raise that setting, or send less at once")
+        }
         _ if line > 1 => fail.next(format!("correct the statement in line {line}")),
         _ => fail.next("correct the statement"),
     })
@@ -210,47 +228,6 @@ fn first_line(statement: &[u8]) -> String {
     } else {
         line.to_owned()
     }
-}
-
-/// Hands each statement of a script to `run`, with the argument `is_decoded` of [`execute`].
-async fn each_statement(input: impl Read, mut run: impl AsyncFnMut(Statement, bool) -> Res<()>) -> Res<()> {
-    let (mut input, mut splitter) = (input::Lines::new(BufReader::new(input)), Splitter::default());
-    while let Some(line) = input.next()? {
-        let mut statements = Vec::new();
-        let split = splitter.line(line, &mut statements);
-        for statement in statements {
-            run(statement, input.is_decoded()).await?;
-        }
-        split.map_err(unclear)?;
-    }
-    if let Some(statement) = splitter.end().map_err(unclear)? {
-        run(statement, input.is_decoded()).await?;
-    }
-    Ok(())
-}
-
-async fn script(ctx: &Ctx, mut session: Session, slot: Slot, input: impl Read + AsFd) -> Res<()> {
-    let mut progress = input.as_fd().try_clone_to_owned().ok().and_then(|fd| Progress::of(fd.into()));
-    each_statement(input, async |statement, is_decoded| {
-        show(ctx, slot, &[execute(ctx, &mut session, slot, statement, is_decoded).await?]);
-        if let Some(progress) = &mut progress {
-            progress.advance(ctx, slot).await;
-        }
-        Ok(())
-    })
-    .await
-}
-
-/// Runs a script on n1, and shows no result.
-pub(super) async fn load(ctx: &Ctx, input: impl Read) -> Res<()> {
-    let slot = Slot::ALL[0];
-    let mut session = open(ctx, &Cluster::load(&ctx.place)?, slot, false).await?;
-    each_statement(input, async |statement, is_decoded| {
-        let line = statement.line;
-        let done = execute(ctx, &mut session, slot, statement, is_decoded).await;
-        done.map(drop).map_err(|fail| Fail { what: format!("line {line}: {}", fail.what), ..fail })
-    })
-    .await
 }
 
 /// Each result with its warnings. The result of `SHOW WARNINGS` has none, as it lists those of the statement before it.

@@ -8,26 +8,34 @@ use plait_control::fail::{Fail, Res};
 use plait_control::ops::up::{self, Up};
 use plait_control::ports::Block;
 use plait_control::slot::Slot;
+use seed::Seed;
 
+mod foreground;
+pub(crate) mod image;
 pub mod ready;
-mod service;
+pub(crate) mod seed;
 
 pub use plait_control::ops::ready::LOG_LINES;
 
 pub async fn run(ctx: &Ctx, args: &UpArgs) -> Res<()> {
+    start(ctx, args, Seed::default()).await
+}
+
+/// Takes the flags that begin with `key` out of the settings, and returns the value of the last one.
+fn take_flag(flags: &mut Vec<String>, key: &str) -> Option<String> {
+    flags.extract_if(.., |flag| flag.starts_with(key)).last().map(|flag| flag[key.len()..].to_owned())
+}
+
+async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
     let mut options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
-    let [init_dir, foreground] = ["init_dir=", "foreground="].map(|key| {
-        let flag = options.set.extract_if(.., |flag| flag.starts_with(key)).last();
-        flag.map(|flag| flag[key.len()..].to_owned())
-    });
+    let seed = seed.with_flags(&mut options.set);
+    let is_foreground = take_flag(&mut options.set, "foreground=").is_some();
 
-    if let Some(dir) = init_dir.filter(|dir| !dir.is_empty()) {
-        Box::pin(service::initialise(ctx, &options, dir.as_ref())).await?;
-    }
-    if foreground.is_some() {
-        return Box::pin(service::in_foreground(ctx, &options)).await;
+    Box::pin(seed.plant(ctx, &options)).await?;
+    if is_foreground {
+        return Box::pin(foreground::in_foreground(ctx, &options)).await;
     }
     show(ctx, up::up(&ctx.control(), &options, None).await?)
 }
@@ -97,6 +105,9 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
                 "\n  on {address} as {host}, but /metrics on 127.0.0.1; user {user}, database {database}\n"
             ),
         });
+        for (door, port) in plait_control::ports::further(&ctx.place) {
+            text.push_str(&format!("  also    the {} on port {port}\n", door.title));
+        }
         if !up.cluster.real().is_empty() {
             let programs = plait_control::real::programs(&up.cluster.real());
             text.push_str(&format!("  real    {programs}; gRPC and /metrics are about Plait's own nodes\n"));

@@ -9,8 +9,10 @@ use axum::http::{HeaderMap, StatusCode, Uri};
 use plait_control::fail::Fail;
 use subtle::ConstantTimeEq;
 
-/// The paths without data: the page's code, and the supervisor's probe.
-const OPEN: [&str; 2] = ["/", "/livez"];
+/// The path with the page's code, which has no data.
+const PAGE: &str = "/";
+/// Probes have no data either, and come by any name: those of Kubernetes use the pod's address.
+const PROBES: [&str; 2] = ["/livez", "/readyz"];
 
 pub struct Guard {
     token: String,
@@ -39,6 +41,10 @@ impl Guard {
     }
 
     pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), (StatusCode, Fail)> {
+        if PROBES.contains(&uri.path()) {
+            return Ok(());
+        }
+
         let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or_default());
         let refuse = |status, why: String| {
             Err((
@@ -58,7 +64,7 @@ impl Guard {
         }
         let bearer = text(AUTHORIZATION).and_then(|value| value.strip_prefix("Bearer ")).map(str::to_owned);
         let token = bearer.or_else(|| parameter(uri, "token")).unwrap_or_default();
-        if !OPEN.contains(&uri.path()) && !bool::from(token.as_bytes().ct_eq(self.token.as_bytes())) {
+        if uri.path() != PAGE && !bool::from(token.as_bytes().ct_eq(self.token.as_bytes())) {
             return refuse(StatusCode::UNAUTHORIZED, "its token is missing or wrong".to_owned());
         }
         Ok(())

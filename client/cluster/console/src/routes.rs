@@ -29,6 +29,7 @@ pub fn all(console: Arc<Console>) -> Router {
     Router::new()
         .route("/", get(async || Html(page::live())))
         .route("/livez", get(async || std::process::id().to_string()))
+        .route("/readyz", get(readyz))
         .route("/api/stream", get(open_stream))
         .route("/api/stay", post(stay))
         .route("/api/past", get(past))
@@ -60,6 +61,16 @@ async fn guarded(State(console): Shared, request: Request, next: Next) -> Respon
         response.headers_mut().insert(name, HeaderValue::from_static(value));
     }
     response
+}
+
+/// Says whether both proxies have a node for a new client.
+async fn readyz(State(console): Shared) -> (StatusCode, &'static str) {
+    let view = plait_control::supervise::talk::view(&console.watch.ctx.place).await;
+    match view.is_ok_and(|view| !view.doors.is_empty() && view.doors.values().all(|door| door.main.is_some()))
+    {
+        true => (StatusCode::OK, "ready\n"),
+        false => (StatusCode::SERVICE_UNAVAILABLE, "no node takes new clients\n"),
+    }
 }
 
 fn document(text: String) -> Response {

@@ -22,9 +22,18 @@ use std::process::Command;
 const OWN_KEYS: [&str; 4] = ["format", "id", "born", "port_base"];
 /// Keys that `cluster.toml` can't set, because they are specific to one node or derived from other values. A
 /// key that ends with a dot stands for a whole table.
-const DERIVED: [&str; 10] = [
-    "cluster", "slot", "data_dir", "listen.", "peers.", "cache.n1", "cache.n2", "cache.n3", "replica.",
+const DERIVED: [&str; 11] = [
+    "cluster",
+    "slot",
+    "data_dir",
+    "listen.",
+    "peers.",
+    "cache.n1",
+    "cache.n2",
+    "cache.n3",
+    "replica.",
     "tls.",
+    "sql.consecutive_ids",
 ];
 
 pub(crate) fn is_derived(key: &str) -> bool {
@@ -71,7 +80,7 @@ pub fn variable(key: &str) -> String {
 /// Parses text as a TOML number or boolean, or else keeps it as a string.
 fn from_text(key: &str, text: &str) -> toml::Value {
     match (text.parse::<i64>(), text.parse::<bool>()) {
-        _ if key == crate::exposure::ADVERTISE_HOST => text.into(),
+        _ if key == crate::exposure::ADVERTISE_HOST || key == "sql.time_zone" => text.into(),
         (Ok(n), _) => toml::Value::Integer(n),
         (_, Ok(truth)) => toml::Value::Boolean(truth),
         _ => toml::Value::String(text.to_owned()),

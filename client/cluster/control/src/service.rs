@@ -6,7 +6,7 @@ mod galera;
 mod gluster;
 mod plait;
 mod redis;
-mod resp;
+pub(crate) mod resp;
 mod session;
 
 pub use resp::open as open_cache;

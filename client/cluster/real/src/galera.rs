@@ -106,6 +106,9 @@ fn server_program(keeper: &Keeper) -> Res<PathBuf> {
 fn configured(keeper: &Keeper, program: &Path) -> Res<Command> {
     let mut command = keeper.command(program)?;
     command.arg(format!("--defaults-file={}", keeper.dir.join("my.cnf").display()));
+
+    let zone = keeper.settings.get("sql.time_zone").filter(|zone| !zone.starts_with(['+', '-']));
+    command.envs(zone.map(|name| ("TZ", name)));
     Ok(command)
 }
 

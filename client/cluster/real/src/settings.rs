@@ -27,7 +27,11 @@ impl Settings {
     }
 
     pub fn text(&self, key: &str, default: &str) -> String {
-        self.0.get(key).map_or_else(|| default.to_owned(), plain)
+        self.get(key).unwrap_or_else(|| default.to_owned())
+    }
+
+    pub fn get(&self, key: &str) -> Option<String> {
+        self.0.get(key).map(plain)
     }
 
     /// Names and passwords of the SQL users.

@@ -217,6 +217,16 @@ pub fn name(door: &Door, slot: Option<Slot>) -> String {
     slot.map_or_else(|| door.title.to_owned(), |slot| format!("{} of {slot}", door.title))
 }
 
+/// The ports outside the block at which the proxies of the cluster's last start listen too.
+pub fn further(place: &Place) -> impl Iterator<Item = (&'static Door, u16)> {
+    [(&doors::SQL_FRONT, "sql_port"), (&doors::CACHE_FRONT, "cache_port")].into_iter().filter_map(
+        |(door, key)| {
+            let port = crate::cluster::started_with(place, Slot::ALL[0], &["proxy", key])?.parse().ok()?;
+            (port != 0).then_some((door, port))
+        },
+    )
+}
+
 pub fn local(port: u16) -> SocketAddr {
     SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }

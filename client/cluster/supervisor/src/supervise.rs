@@ -296,7 +296,9 @@ pub fn run(place: Place, birth: Birth) -> Res<()> {
 async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Birth) -> Res<()> {
     let cluster = Cluster::load(&place)?;
     let block = cluster.block();
-    let doors = door::bind(block, &crate::exposure::Exposure::of(&place).addresses())?;
+    let doors = door::bind(&place, block)?;
+    // An earlier supervisor may have died while a fault was aimed.
+    crate::home::remove(&place.run().join(plait_proto::doors::ANNOUNCED_PRIMARY_FILE))?;
     crate::ports::claims::record(&place);
     let socket = server::bind(&place).await?;
     let mut units = Units::default();

@@ -2,7 +2,6 @@
 
 use crate::Service;
 use plait_base::lexer::{Kind, Lexer};
-use plait_wire::mysql::split;
 use plait_words::fail::{Fail, Res};
 
 const FILE_BYTES_MAX: usize = 64 << 10;
@@ -86,12 +85,6 @@ pub(crate) fn parse(service: Service, text: &str) -> Res<Vec<Call>> {
         return Err(unreadable("it is empty").next("write its request after the `>`"));
     }
     Ok(calls)
-}
-
-/// The statements of a script, each with its line.
-pub(crate) fn statements(script: &str) -> Res<Vec<(usize, String)>> {
-    let all = split::all(script.as_bytes()).map_err(|why| unreadable(why).next("correct that line"))?;
-    Ok(all.iter().map(|it| (it.line as usize, String::from_utf8_lossy(&it.bytes).into_owned())).collect())
 }
 
 fn sql(text: &str) -> Res<Vec<Call>> {

@@ -18,6 +18,7 @@ mod pitfalls;
 mod runner;
 mod scenario;
 mod script;
+mod sources;
 #[cfg(test)]
 mod tests;
 mod update;

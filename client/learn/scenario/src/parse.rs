@@ -4,9 +4,11 @@
 
 use crate::expected::is_end;
 use crate::scenario::{service_named, usual_service};
+use crate::sources::Sources;
 use crate::{
-    Answer, Call, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, command, pitfalls,
+    Answer, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, command, pitfalls,
 };
+use plait_wire::mysql::split::Splitter;
 use plait_words::fail::{Fail, Res};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -346,17 +348,7 @@ impl<'a> Parser<'a> {
             return Ok(());
         };
 
-        let script = (self.read)(name)?;
-        let statements = call::statements(&script)
-            .map_err(|fail| Fail { what: format!("{name} can't be read"), ..fail })?;
-        let file: Arc<str> = format!("{}: {name}", step.place).into();
-        for (line, text) in statements {
-            let place = Place { file: file.clone(), line };
-            let call = Call::Sql(text.clone());
-            self.scenario.setup.push(Arc::new(Step { place, text, ..step.with_call(call) }));
-        }
-        self.scenario.sources.insert(name.to_owned(), script);
-        Ok(())
+        Sources { scenario: &mut self.scenario, read: self.read }.add(&step, name, &mut Splitter::default())
     }
 }
 

@@ -131,6 +131,11 @@ impl<D: Driver> Runner<D> {
     pub async fn set_up(&mut self, scenario: &Scenario) -> Res<()> {
         let Some(last) = scenario.setup.last() else { return Ok(()) };
         for step in &scenario.setup {
+            if step.is_quit() {
+                self.quit(&step.session).await;
+                continue;
+            }
+
             let answer = self.ask(step).await?;
             if !step.expected.allows(&answer) {
                 let fail = Fail::usage("the set-up fails", format!("it gets {}", answer.explained()));

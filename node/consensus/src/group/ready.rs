@@ -300,7 +300,8 @@ impl Member {
     ) {
         let group = &mut self.group;
         // Raft may already be in a later term, which only its next `Ready` writes.
-        let term = if zoo::on(Bug::TermCountedEarly) { Term(group.raw.raft.term) } else { group.written_vote.0 };
+        let term =
+            if zoo::on(Bug::TermCountedEarly) { Term(group.raw.raft.term) } else { group.written_vote.0 };
         group.in_flight.push_back(InFlight { token, term, ready, last, messages, installed });
     }
 

@@ -3,6 +3,7 @@
 use super::setting::bytes;
 use super::{Config, Setting};
 use plait_proto::doors::{self, Door};
+use plait_sql::CONFIGURED_GLOBALS;
 
 /// One key of `node.toml`.
 pub struct Knob {
@@ -38,6 +39,24 @@ fn of_door(door: &'static Door) -> [Knob; 2] {
     ]
 }
 
+/// The key for the value that a system variable of SQL has when a session begins.
+fn of_global((variable, key): (&'static str, &'static str)) -> Knob {
+    let kind = match variable {
+        "time_zone" => "a time zone, like Europe/Berlin or +08:00",
+        "sql_mode" => "SQL modes with commas between them",
+        _ => "READ-COMMITTED, REPEATABLE-READ or SERIALIZABLE",
+    };
+    let refusal = move |error| format!("it must be {kind} ({error})");
+
+    Knob {
+        key,
+        about: format!("the `{variable}` with which sessions begin").leak(),
+        kind,
+        get: Box::new(move |config| config.sql.globals.get(variable)),
+        set: Box::new(move |config, text| config.sql.globals.set(variable, text).map_err(refusal)),
+    }
+}
+
 fn put<T: Setting>(place: &mut T, text: &str) -> Result<(), String> {
     *place = T::read(text).ok_or_else(|| format!("it must be {}", T::KIND))?;
     Ok(())
@@ -64,7 +83,8 @@ macro_rules! knobs {
                 get: Box::new(|config| show($key, &config.$($place).+ $([$at])?)),
                 set: Box::new(|config, text| put(&mut config.$($place).+ $([$at])?, text)),
             }),*];
-            knobs.into_iter().chain(doors::served().flat_map(of_door)).collect()
+            let globals = CONFIGURED_GLOBALS.into_iter().map(of_global);
+            knobs.into_iter().chain(globals).chain(doors::served().flat_map(of_door)).collect()
         });
     };
 }
@@ -80,6 +100,9 @@ knobs! {
     "log" log: "lines in the node's own log, like info or plait_host=debug";
     "listen_address" listen_address: "IPv4 address at which the ports with a login also serve other hosts; 0.0.0.0 = all addresses";
     "advertise_host" advertise_host: "name by which those hosts reach this one; empty = the listen address, or the host's name";
+    "advertise_ports" advertise_ports: "ports of the cache and of Sentinel that those hosts reach by other numbers, as in 26421-26423:13321-13323";
+    "proxy.sql_port" proxy.sql_port: "one more port for the SQL proxy, such as 3306; 0 = none";
+    "proxy.cache_port" proxy.cache_port: "one more port for the cache proxy, such as 6379; 0 = none";
     "listen.peers" listen.peers: "address for the other nodes: unix:PATH, or https://HOST:PORT across machines";
     "listen.admin" listen.admin: "Unix socket for administration, like unix:PATH; empty = closed";
     "listen.tunnel" listen.tunnel: "HOST:PORT at which administrators and the other nodes' caches come in over TLS; empty = closed";
@@ -110,6 +133,7 @@ knobs! {
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
     "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = a share of host.memory_bytes_max, 0 = no bound";
     "sql.innodb_snapshot_isolation" sql.snapshot_isolation: "a write fails (1213) rather than act on a row that is newer than its snapshot; off = as in MySQL, updates can be lost";
+    "sql.consecutive_ids" sql.consecutive_ids: "n1 gives ids in steps of one, and no other node may write; `plait up --init-ids` sets it while it loads";
     "sql.tls" sql.tls: "offer TLS to the clients of SQL";
     "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";
     "sql.tls_key" sql.tls_key: "file with that certificate's private key";

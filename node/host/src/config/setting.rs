@@ -39,6 +39,16 @@ macro_rules! integer {
 
 integer!(u32, u64, usize);
 
+impl Setting for u16 {
+    const KIND: &'static str = "a port";
+    fn show(&self) -> String {
+        self.to_string()
+    }
+    fn read(text: &str) -> Option<u16> {
+        text.parse().ok()
+    }
+}
+
 impl Setting for Option<u64> {
     const KIND: &'static str = "auto, a whole number, or one followed by KiB, MiB or GiB";
     fn show(&self) -> String {

@@ -107,8 +107,8 @@ impl<N: Net> Door<N> {
 pub struct Place {
     permit: Mutex<Option<OwnedSemaphorePermit>>,
     known: AtomicBool,
-    /// True after a wrong password.
-    refused: AtomicBool,
+    /// True after a wrong password. It is locked while a password is checked.
+    pub has_guessed: tokio::sync::Mutex<bool>,
 }
 
 impl Place {
@@ -126,15 +126,6 @@ impl Place {
 
     pub fn known(&self) -> bool {
         self.known.load(Relaxed)
-    }
-
-    /// Ignores everything that the client sends from now on.
-    pub fn refuse(&self) {
-        self.refused.store(true, Relaxed);
-    }
-
-    pub fn refused(&self) -> bool {
-        self.refused.load(Relaxed)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Login over gRPC: each call's metadata holds the name and password of a SQL user.
 //!
-//! After a wrong password, all further input on that connection is ignored. So each guess needs a new
-//! connection, and `Brake` delays new connections.
+//! A connection's passwords are checked one at a time, each after the delay of `Brake`, unless it has sent only right
+//! ones. So a guess costs as much as a new connection, and the channels that share a connection don't lock each other out.
 
 use super::accept::Place;
 use super::brake::Brake;
@@ -32,14 +32,13 @@ impl Users {
                 "no user was named: send those of the SQL port as `authorization: Basic …` with each call",
             ));
         };
-        if !place.known() {
+
+        let mut has_guessed = place.has_guessed.lock().await;
+        if *has_guessed || !place.known() {
             self.brake.pause().await;
         }
-        if place.refused() {
-            return Err(Status::unauthenticated("this connection gave a wrong password; make a new one"));
-        }
         if !self.is_right(&user, &password) {
-            place.refuse();
+            *has_guessed = true;
             self.brake.wrong();
             return Err(Status::unauthenticated(format!("access denied for user '{user}'")));
         }
@@ -67,7 +66,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_right_password_passes_and_a_wrong_one_spends_its_connection() {
+    async fn a_right_password_passes_also_after_a_wrong_one() {
         let users = Users::new(&BTreeMap::from([("ann".into(), "secret".into()), ("bob".into(), "".into())]));
         let place = Arc::default();
         users.admit(&call(&place, "ann", "secret")).await.unwrap();
@@ -78,8 +77,26 @@ mod tests {
         {
             let place = Arc::default();
             assert!(users.admit(&call(&place, user, password)).await.is_err(), "{user} {password}");
-            assert!(users.admit(&call(&place, "ann", "secret")).await.is_err(), "a second guess");
+            assert!(!place.known());
+            users.admit(&call(&place, "ann", "secret")).await.unwrap();
         }
         assert!(users.admit(&Request::new(())).await.unwrap_err().message().contains("no user was named"));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_guesses_of_one_connection_wait_one_after_another() {
+        let users = Arc::new(Users::new(&BTreeMap::from([("ann".into(), "secret".into())])));
+        let place = Arc::default();
+        users.admit(&call(&place, "ann", "secret")).await.unwrap();
+
+        let began = tokio::time::Instant::now();
+        let mut guesses = tokio::task::JoinSet::new();
+        for _ in 0..120 {
+            let (users, guess) = (users.clone(), call(&place, "bob", "x"));
+            guesses.spawn(async move { users.admit(&guess).await.is_err() });
+        }
+
+        assert_eq!(guesses.join_all().await, [true; 120]);
+        assert!(began.elapsed().as_secs() >= 9, "ten guesses a second, after the first twenty");
     }
 }

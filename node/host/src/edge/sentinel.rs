@@ -11,12 +11,13 @@ use super::Shared;
 use super::accept::Door;
 use super::http::ask;
 use super::places::Places;
+use crate::config::Config;
 use crate::inbox::{Control, Doors};
 use crate::net::Net;
 use crate::task;
 use login::Login;
 use plait_base::Slot;
-use plait_proto::doors::ANNOUNCED_PRIMARY_FILE;
+use plait_proto::doors::announced_primary;
 use plait_replica::cache::args::{Args, is};
 use plait_replica::cache::{Pipeline, glob};
 use plait_wire::resp::{Commands, Limits, Parser, Reply};
@@ -35,6 +36,25 @@ const VERSION: &str = "7.0.15";
 const NO_SERVICE: &[u8] = b"ERR No such master with that name";
 const ONLY_LISTENS: &[u8] =
     b"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context";
+/// The subcommands that need the service's name.
+const OF_SERVICE: [&str; 6] = ["master", "replicas", "slaves", "sentinels", "failover", "ckquorum"];
+const HELP: [&str; 15] = [
+    "SENTINEL <subcommand> [<name>]. The only name is mymaster. Subcommands are:",
+    "CKQUORUM <name>",
+    "    Says whether this node belongs to a majority.",
+    "GET-MASTER-ADDR-BY-NAME <name>",
+    "    Returns the host and the port of the primary.",
+    "MASTER <name>",
+    "    Describes the primary.",
+    "MASTERS",
+    "    Lists the one primary.",
+    "MYID",
+    "    Returns the id of this Sentinel.",
+    "REPLICAS <name>",
+    "    Describes the replicas.",
+    "SENTINELS <name>",
+    "    Describes the other Sentinels.",
+];
 const SWITCHED: &str = "+switch-master";
 /// Largest number of channels and patterns of one client.
 const LISTENS_MAX: usize = 128;
@@ -51,18 +71,14 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         me: shared.config.slot,
         primaries: shared.config.cache.primaries.clone(),
         replicas: shared.config.cache.replicas.clone(),
-        announced: Path::new(shared.config.listen.admin.trim_start_matches(plait_proto::local::SCHEME))
-            .with_file_name(ANNOUNCED_PRIMARY_FILE),
+        run_dir: Path::new(shared.config.listen.admin.trim_start_matches(plait_proto::local::SCHEME))
+            .with_file_name(""),
         listen: shared.config.listen.doors["sentinel"].clone(),
         answer_timeout: shared.config.host.answer_timeout,
     });
-    let config = &shared.config;
-    let host = match config.advertise_host.as_str() {
-        "" => config.listen_address.to_string(),
-        host => host.to_owned(),
-    };
+    let config = shared.config;
     let outside = (config.listen_address != Ipv4Addr::LOCALHOST)
-        .then(|| Arc::new(Outside { host, login: Login::new(&config.cache.password) }));
+        .then(|| Arc::new(Outside { config: config.clone(), login: Login::new(&config.cache.password) }));
     let remote = Arc::new(Sentinel { outside, ..Sentinel::clone(&local) });
 
     // A connection has no state worth keeping, so at the limit a new connection replaces the oldest one.
@@ -89,7 +105,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
 
 /// What differs for the clients on other hosts.
 struct Outside {
-    host: String,
+    config: Config,
     login: Login,
 }
 
@@ -101,16 +117,19 @@ struct Sentinel {
     /// Each node's two cache addresses: `primaries` forwards to the primary, and `replicas` reads the local copy.
     primaries: [String; 3],
     replicas: [String; 3],
-    announced: PathBuf,
+    /// The directory with the node's admin socket.
+    run_dir: PathBuf,
     listen: String,
     answer_timeout: Duration,
 }
 
 impl Sentinel {
     /// Divides an address into host and port, as the client must use them.
-    fn parts<'a>(&'a self, address: &'a str) -> (&'a str, &'a str) {
-        let (host, port) = address.rsplit_once(':').unwrap_or((address, "0"));
-        (self.outside.as_ref().map_or(host, |it| &it.host), port)
+    fn parts(&self, address: &str) -> (String, String) {
+        let address =
+            self.outside.as_ref().map_or_else(|| address.to_owned(), |it| it.config.advertised(address));
+        let (host, port) = address.rsplit_once(':').unwrap_or((&address, "0"));
+        (host.to_owned(), port.to_owned())
     }
 
     async fn talk<S: AsyncRead + AsyncWrite + Unpin>(&self, mut stream: S, id: u64) -> io::Result<()> {
@@ -241,6 +260,13 @@ impl Sentinel {
                 leader.iter().for_each(|leader| self.primary(*leader, out));
             }
             b"myid" => out.bulk(id(self.me).as_bytes()),
+            b"help" => {
+                out.array(HELP.len());
+                HELP.iter().for_each(|line| out.simple(line));
+            }
+            other if !OF_SERVICE.iter().any(|word| word.as_bytes() == other) => {
+                unknown_subcommand(other, out)
+            }
             _ if !named => out.error(NO_SERVICE),
             b"master" => match leader {
                 Some(leader) => self.primary(leader, out),
@@ -272,22 +298,19 @@ impl Sentinel {
                 }
                 None => out.error(b"NOQUORUM this node is cut off from the majority"),
             },
-            other => {
-                let other = String::from_utf8_lossy(other);
-                out.error(format!("ERR unknown subcommand '{other}'. Try SENTINEL HELP.").as_bytes());
-            }
+            other => unknown_subcommand(other, out),
         }
     }
 
     /// Address of another node's Sentinel port. The nodes use consecutive port numbers for each door.
     fn neighbour(&self, slot: Slot) -> String {
-        let (host, port) = self.parts(&self.listen);
+        let (host, port) = self.listen.rsplit_once(':').unwrap_or_default();
         let own: u16 = port.parse().unwrap_or_default();
         format!("{host}:{}", own + u16::from(slot.get()) - u16::from(self.me.get()))
     }
 
     fn address_of_primary(&self, leader: Slot) -> String {
-        std::fs::read_to_string(&self.announced).unwrap_or_else(|_| self.primaries[leader.at()].clone())
+        announced_primary(&self.run_dir).unwrap_or_else(|| self.primaries[leader.at()].clone())
     }
 
     fn primary(&self, leader: Slot, out: &mut Reply) {
@@ -300,7 +323,7 @@ impl Sentinel {
         let id = id(slot);
         // Predis and Credis find these fields by their positions.
         let mut fields =
-            vec![("name", &name[..]), ("ip", host), ("port", port), ("runid", &id), ("flags", flags)];
+            vec![("name", &name[..]), ("ip", &host), ("port", &port), ("runid", &id), ("flags", flags)];
         fields.push(("role-reported", flags.split(',').nth(1).unwrap_or(flags)));
         if flags == "slave" {
             fields.extend([("master-link-status", "ok"), ("slave-priority", "100")]);
@@ -324,6 +347,11 @@ impl Sentinel {
              master0:name={SERVICE},status={status},address={address},slaves=2,sentinels=3\r\n"
         )
     }
+}
+
+fn unknown_subcommand(word: &[u8], out: &mut Reply) {
+    let word = String::from_utf8_lossy(word);
+    out.error(format!("ERR unknown subcommand '{word}'. Try SENTINEL HELP.").as_bytes());
 }
 
 fn hello(version: Option<&[u8]>, id: u64, out: &mut Reply) {

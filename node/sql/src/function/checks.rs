@@ -26,6 +26,8 @@ pub struct Checks {
     pub strict: bool,
     pub mode: Mode,
     pub zone: Zone,
+    /// The zone that the name `SYSTEM` stands for.
+    pub system_zone: Zone,
     /// True while a generated column is computed.
     generating: Cell<bool>,
     /// True if the expressions belong to a table's definition, and no session evaluates them.
@@ -99,6 +101,11 @@ impl Checks {
         let value = evaluate();
         self.generating.set(false);
         value
+    }
+
+    /// Finds a zone by its name. In a generated column `SYSTEM` is UTC, so that no setting changes its value.
+    pub(super) fn zone_named(&self, name: &str) -> Option<Zone> {
+        if self.generating.get() { Zone::named(name) } else { Zone::named_on(&self.system_zone, name) }
     }
 
     /// The zone in which a function reads and shows times.

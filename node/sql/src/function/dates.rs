@@ -12,7 +12,7 @@ use super::{Arg, Checks, Cx, Evaluated, Function, INT, Yields, chars, or_null, r
 use plait_base::Wall;
 use plait_store::value::days::{civil, days};
 use plait_store::value::moment::month_days;
-use plait_store::{ColumnType, Datum, Decimal, Error, Fit, Moment, Time, Zone, convert, is_moment};
+use plait_store::{ColumnType, Datum, Decimal, Error, Fit, Moment, Time, convert, is_moment};
 use weeks::{WEEK_YEAR, week, week_mode, weekday};
 
 const SECOND: i64 = 1_000_000;
@@ -249,7 +249,7 @@ fn from_unix(arg: &Datum, cx: &Cx) -> Result<Option<Moment>, Error> {
 }
 
 fn convert_tz<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
-    let zone = |arg: &Datum| Zone::named(&arg.to_text()?);
+    let zone = |arg: &Datum| cx.zone_named(&arg.to_text()?);
     let (at, from, to) = (or_null!(real(args, 0, cx)?), or_null!(zone(&args[1])), or_null!(zone(&args[2])));
     let utc = from.utc_micros(at.micros());
     // As in MySQL, a time before 1970 is not converted.

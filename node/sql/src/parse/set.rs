@@ -72,6 +72,9 @@ pub fn set(p: &mut Parser<'_>) -> Result<Vec<Setting>, Error> {
             Setting::System(name, value) if is_named || is_global && is_bare => {
                 Ok(Setting::Global(name, value))
             }
+            Setting::Transaction { isolation: Some(level), read_only: None, .. } if is_named => {
+                Ok(Setting::Global("transaction_isolation".into(), Assigned::Word(level.replace(' ', "-"))))
+            }
             _ if is_named => unsupported("SET GLOBAL of anything but a variable"),
             other => Ok(other),
         }

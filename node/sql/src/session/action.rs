@@ -6,6 +6,7 @@ use crate::ddl::alter::Alter;
 use crate::request::Client;
 use crate::script::Control;
 use crate::session::env::Env;
+use crate::session::globals::Globals;
 use crate::session::named::Named;
 use crate::session::state::SessionState;
 use crate::session::steps::Steps;
@@ -39,10 +40,10 @@ pub(crate) enum Action {
     Attach(Box<Client>),
     /// Commits the open transaction, and then does this action.
     AfterCommit(Box<Action>),
-    /// Puts a SET statement into effect. `global_slow_us` is `None` if the statement leaves that setting alone.
+    /// Puts a SET statement into effect. `globals` is `None` if the statement leaves those alone.
     Set {
         state: SessionState,
-        global_slow_us: Option<Option<u64>>,
+        globals: Option<Globals>,
     },
     /// Selects a database.
     Use(String),

@@ -113,6 +113,7 @@ impl Env<'_> {
             0,
         );
         checks.held = Some(self.vars.held.clone());
+        checks.system_zone = self.vars.state.system.system_zone.clone();
         checks
     }
 
@@ -143,6 +144,13 @@ impl Env<'_> {
         self.wants_ids = id.is_none().then_some(table.info.id);
         let id = id.ok_or(Stop::Pause)?;
         Ok(self.vars.client.draws.as_ref().map_or(id, |draws| draws.id(&mut self.vars.state.draws, id)))
+    }
+
+    /// Ends the ids of a statement that has inserted all its rows.
+    pub fn finish_ids(&mut self, table: &Table, run: &IdRun) {
+        if !table.temporary {
+            self.local.ids.finish(self.store, table.info.id, run);
+        }
     }
 
     pub fn place(&mut self) -> Place {

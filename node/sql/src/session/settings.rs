@@ -99,21 +99,20 @@ pub(crate) fn transaction(what: Transaction, vars: &Vars) -> Vec<Action> {
 /// Runs a SET statement. If one item or the commit is refused, no item has an effect.
 pub(crate) fn set(list: &[Setting], vars: &mut Vars, ctx: &Context<'_>) -> Result<Vec<Action>, Error> {
     let before = vars.save();
-    let slow_before = vars.global_slow_us;
+    let globals_before = vars.globals.clone();
     let applied = list.iter().try_for_each(|setting| {
         let value = setting.expression().map(|value| evaluate(value, vars, ctx)).transpose()?;
         apply(setting, value, vars)
     });
 
     let state = vars.state.clone();
-    let global_slow_us = (vars.global_slow_us != slow_before).then_some(vars.global_slow_us);
+    let globals = Some(std::mem::replace(&mut vars.globals, globals_before)).filter(|it| *it != vars.globals);
     vars.restore(&before);
-    vars.global_slow_us = slow_before;
     applied?;
 
     // Switching autocommit from off to on commits the open transaction.
     let commits = state.system.autocommit && !vars.autocommit();
-    let set = Action::Set { state, global_slow_us };
+    let set = Action::Set { state, globals };
     Ok(vec![if commits { Action::AfterCommit(Box::new(set)) } else { set }])
 }
 

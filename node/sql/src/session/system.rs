@@ -12,7 +12,6 @@ use crate::session::collations::{Defaults, charset_named, collation_named};
 use crate::session::known::{Initial, KNOWN, Known, Rule, known};
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
-use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_store::{Charset, Collation, Datum, Error, Isolation, Zone};
 use std::collections::BTreeMap;
@@ -34,6 +33,8 @@ pub struct System {
     pub patience: Patience,
     mode: SqlMode,
     zone: Zone,
+    /// The zone that the name `SYSTEM` stands for.
+    pub system_zone: Zone,
     texts: Texts,
     connection: Collation,
     server: Collation,
@@ -64,6 +65,7 @@ impl System {
             patience: Patience::default(),
             mode: SqlMode::default(),
             zone: Zone::default(),
+            system_zone: Zone::default(),
             texts: Texts { client: connection.charset(), results: Some(connection.charset()) },
             connection,
             server: client.collation,
@@ -81,7 +83,7 @@ impl System {
     }
 }
 
-fn unknown(name: &str) -> Error {
+pub(super) fn unknown(name: &str) -> Error {
     refuse(1193, "HY000", format!("Unknown system variable '{name}'"))
 }
 
@@ -243,10 +245,11 @@ impl Vars {
         }
     }
 
-    fn value(&self, Known(name, _, initial): &Known) -> String {
+    pub(super) fn value(&self, Known(name, _, initial): &Known) -> String {
         let system = &self.state.system;
         match *name {
             "auto_increment_increment" => if self.has_dense_ids { "1" } else { "3" }.to_owned(),
+            "system_time_zone" if !system.system_zone.is_utc() => system.system_zone.to_string(),
             "auto_increment_offset" | "server_id" => self.slot.get().to_string(),
             "have_ssl" | "have_openssl" => {
                 if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()
@@ -310,6 +313,11 @@ impl Vars {
             return Ok(());
         }
         let entry @ Known(name, rule, _) = known(name).ok_or_else(|| unknown(name))?;
+        let repeats_stride = name.starts_with("auto_increment_")
+            && value.and_then(Datum::to_text).is_some_and(|text| *text == self.value(entry));
+        if repeats_stride {
+            return Ok(());
+        }
         if *rule == Rule::Fixed {
             return Err(refuse(1238, "HY000", format!("Variable '{name}' is a read only variable")));
         }
@@ -352,27 +360,6 @@ impl Vars {
             self.state.next_transaction.isolation = Some(chosen.isolation);
         } else {
             self.state.next_transaction.read_only = Some(chosen.read_only);
-        }
-        Ok(())
-    }
-
-    /// `SET GLOBAL name = value`. Only `long_query_time` can get another value than it has.
-    pub fn assign_global(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
-        self.may_everywhere(Privilege::SUPER)?;
-        let entry = known(name).ok_or_else(|| unknown(name))?;
-        // A default dump of MySQL 9 sets it.
-        if entry.0 == "gtid_purged" {
-            let message = "gtid_purged is ignored, because Plait has no binary log".to_owned();
-            self.state.warnings.push(Warning { level: "Warning", code: 1235, message });
-            return Ok(());
-        }
-
-        let (before, mut after) = (self.fresh(), self.fresh());
-        after.assign(name, value)?;
-        if entry.0 == "long_query_time" {
-            self.global_slow_us = value.map(|_| after.state.system.patience.slow_us);
-        } else if before.value(entry) != after.value(entry) {
-            return Err(Error::Unsupported { what: format!("SET GLOBAL {}", entry.0) });
         }
         Ok(())
     }
@@ -445,8 +432,11 @@ impl Vars {
             }
             "time_zone" => {
                 let unknown = || refuse(1298, "HY000", format!("Unknown or incorrect time zone: '{text}'"));
-                system.zone = Zone::named(&text).ok_or_else(unknown)?;
-                system.set.insert(name, system.zone.to_string());
+                system.zone = Zone::named_on(&system.system_zone, &text).ok_or_else(unknown)?;
+                let is_system = text.eq_ignore_ascii_case("SYSTEM");
+                system
+                    .set
+                    .insert(name, if is_system { "SYSTEM".to_owned() } else { system.zone.to_string() });
                 return Ok(());
             }
             _ => {}

@@ -11,8 +11,9 @@ use crate::parse::load::Load;
 use crate::parse::name::{Account, TableRef};
 use crate::parse::text::Modes;
 use crate::program::Locals;
-use crate::request::{Client, Patience, Prepared};
+use crate::request::{Client, Prepared};
 use crate::risks::watch::Watch;
+use crate::session::globals::Globals;
 use crate::session::state::SessionState;
 use crate::session::temporary::Temporary;
 use crate::session::{Context, named};
@@ -81,8 +82,8 @@ pub struct Vars {
     pub(super) seeds: u64,
     /// The memory account of the node's statements.
     pub(crate) held: Held,
-    /// A copy of [`Local::slow_us`](crate::Local::slow_us) while the session runs.
-    pub(crate) global_slow_us: Option<u64>,
+    /// A copy of [`Local::globals`](crate::Local::globals) while the session runs.
+    pub(crate) globals: Globals,
     /// True if a database was selected, and no reply has said so yet.
     pub(super) has_selected: bool,
     pub(crate) counts: Counts,
@@ -117,7 +118,7 @@ impl Vars {
             last_written: None,
             seeds: 0,
             held: Held::default(),
-            global_slow_us: None,
+            globals: Globals::default(),
             has_selected: false,
             counts: Counts::default(),
             watch: Watch::default(),
@@ -150,17 +151,21 @@ impl Vars {
     pub(crate) fn fresh(&self) -> Vars {
         let client = self.client.clone();
         let home = if client.home.is_empty() { DATABASE.into() } else { client.home.clone() };
-        let slow_us = self.global_slow_us.unwrap_or(client.patience.slow_us);
 
         let mut state = SessionState::new(&client);
-        state.system_mut().patience = Patience { slow_us, ..client.patience };
-        Vars { home, database: None, client, state, ..self.blank() }
+        state.system_mut().patience = client.patience;
+        let mut vars = Vars { home, database: None, client, state, ..self.blank() };
+
+        self.client.globals.apply(&mut vars);
+        vars.state.system_mut().system_zone = vars.zone().clone();
+        self.globals.apply(&mut vars);
+        vars
     }
 
     /// The variables of a new session on the same node.
     pub(super) fn blank(&self) -> Vars {
-        let Vars { has_dense_ids, global_slow_us, counts, .. } = *self;
-        Vars { has_dense_ids, global_slow_us, counts, ..Vars::new(self.slot) }
+        let Vars { has_dense_ids, counts, .. } = *self;
+        Vars { has_dense_ids, globals: self.globals.clone(), counts, ..Vars::new(self.slot) }
     }
 
     /// The memory of variables, prepared statements, temporary tables, and the rows that statements hold.

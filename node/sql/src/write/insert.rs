@@ -124,6 +124,9 @@ impl Inserting {
         };
         let loads = matches!(bulk, Some(Bulk::File(..)));
         let several = records > 1 || self.queried.is_some() || loads;
+        if self.at == 0 && self.row.is_none() {
+            self.ids = IdRun::of_rows((self.queried.is_none() && !loads).then_some(records as u64));
+        }
         while self.at < records {
             let rules = Rules {
                 ignore: insert.ignore,
@@ -140,6 +143,7 @@ impl Inserting {
             *cx.env.budget = cx.env.budget.saturating_sub(1);
             cx.checks.pay(cx.env.budget);
         }
+        cx.env.finish_ids(&insert.target.table, &self.ids);
         let (vars, said) = (&mut *cx.env.vars, cx.checks.insert_id.take());
         let insert_id = Some(self.generated).filter(|id| *id != 0).or(said);
         vars.state.last_insert_id = insert_id.unwrap_or(vars.state.last_insert_id);
@@ -278,11 +282,15 @@ impl Inserting {
             }
             (self.rival, self.duplicates) = (None, self.duplicates + 1);
             if !insert.replace {
+                self.ids.reuse(new.drew);
                 return Ok(());
             }
         }
         match new.finish(target, cx)? {
-            Written::Skipped { duplicate } => self.duplicates += u64::from(duplicate),
+            Written::Skipped { duplicate } => {
+                self.duplicates += u64::from(duplicate);
+                self.ids.reuse(new.drew);
+            }
             _ => {
                 self.affected += 1;
                 self.explicit = if new.drew == 0 { id_in(insert, &new.new) } else { 0 };

@@ -95,6 +95,11 @@ impl Zone {
         Some(Zone { offset: 0, rules, name: Name::Place(name) })
     }
 
+    /// Like [`Zone::named`], on a server whose zone `SYSTEM` is `system`.
+    pub fn named_on(system: &Zone, name: &str) -> Option<Zone> {
+        if name.eq_ignore_ascii_case("SYSTEM") { Some(system.clone()) } else { Zone::named(name) }
+    }
+
     /// Empty if the zone is an offset.
     fn tzif(&self) -> &[u8] {
         self.rules.as_ref().map_or(&[], |rules| &rules.tzif)

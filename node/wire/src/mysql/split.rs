@@ -1,17 +1,22 @@
 //! Splits a script into statements, as the `mariadb` client does, with the server's lexer.
 //!
-//! A statement ends at the delimiter, outside quotes and comments. `DELIMITER` at the beginning of a statement chooses
-//! another one. The script is bytes, because a dump has binary values between its quotes.
-//! `\g` and `\G` end a statement too, and a line with only `use NAME` becomes one.
-//! Invariant: any other statement keeps all its bytes and comments, so the server reads what the script says.
+//! A statement ends at the delimiter, outside quotes and comments. The script is bytes, because a dump has binary values
+//! between its quotes. A command of the client is a word at the beginning of a statement, or a backslash and a letter anywhere.
+//! Invariant: a statement keeps its other bytes and its comments, so the server reads what the script says. But CR LF
+//! becomes LF, and `\N` becomes NULL.
 
+mod command;
+
+use command::{Action, Command};
 use plait_base::lexer::{Kind, Lexer, Token};
 
 /// Maximum size of one statement, and so of one line.
 pub const STATEMENT_BYTES_MAX: usize = 64 << 20;
+/// Maximum number of files that `source` has opened inside each other.
+pub const SOURCE_DEPTH_MAX: usize = 16;
 const DELIMITER_BYTES_MAX: usize = 15;
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-/// MariaDB's dumps begin with a comment whose text tells its own client to run no shell commands.
+/// MariaDB's dumps begin with a comment whose text tells its own client to touch no other file.
 const SANDBOX: &[u8] = br"999999\-";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,6 +24,39 @@ pub struct Statement {
     /// The line on which it begins, counted from 1.
     pub line: u64,
     pub bytes: Vec<u8>,
+}
+
+/// One step of a script.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Item {
+    Statement(Statement),
+    /// Runs the script in a file. See [`Splitter::for_source`].
+    Source {
+        line: u64,
+        file: Vec<u8>,
+    },
+    /// Opens a new session, with the same database.
+    Connect {
+        line: u64,
+    },
+}
+
+impl Item {
+    pub fn line(&self) -> u64 {
+        let (Item::Statement(Statement { line, .. }) | Item::Source { line, .. } | Item::Connect { line }) =
+            self;
+        *line
+    }
+
+    /// For a program that runs only statements.
+    pub fn into_statement(self) -> Result<Statement, Error> {
+        let why = "works only in `plait sql`, in init files, and in the files of a scenario's set-up";
+        match self {
+            Item::Statement(statement) => Ok(statement),
+            Item::Source { line, .. } => Err(Error::Command { line, name: "source", why }),
+            Item::Connect { line } => Err(Error::Command { line, name: "connect", why }),
+        }
+    }
 }
 
 /// Why a script can't be split. The statement at this place must not be run.
@@ -36,6 +74,12 @@ pub enum Error {
         "a comment in line {line} has a carriage return with text after it, which may be a line of its own"
     )]
     CarriageReturn { line: u64 },
+    #[error("the client's command `{name}` in line {line} {why}")]
+    Command { line: u64, name: &'static str, why: &'static str },
+    #[error(
+        "`source` in line {line} opens more than {SOURCE_DEPTH_MAX} files inside each other; does a file name itself?"
+    )]
+    TooDeep { line: u64 },
 }
 
 #[derive(Debug)]
@@ -48,12 +92,24 @@ pub struct Splitter {
     open: Option<u8>,
     /// True inside `/*! … */`.
     in_hint: bool,
+    in_sandbox: bool,
+    has_quit: bool,
+    /// The number of `source` commands that have led to this script.
+    depth: usize,
 }
 
 impl Default for Splitter {
     fn default() -> Splitter {
-        let statement = Statement { line: 1, bytes: Vec::new() };
-        Splitter { delimiter: b";".to_vec(), line: 0, statement, open: None, in_hint: false }
+        Splitter {
+            delimiter: b";".to_vec(),
+            line: 0,
+            statement: Statement { line: 1, bytes: Vec::new() },
+            open: None,
+            in_hint: false,
+            in_sandbox: false,
+            has_quit: false,
+            depth: 0,
+        }
     }
 }
 
@@ -63,11 +119,38 @@ impl Splitter {
         self.open.is_some() || !self.statement.bytes.is_empty()
     }
 
-    /// Takes the next line with its line feed, and appends the statements that end in it, also those before an error.
-    pub fn line(&mut self, line: &[u8], ended: &mut Vec<Statement>) -> Result<(), Error> {
+    /// Forgets the statement that has begun.
+    pub fn clear(&mut self) {
+        self.statement.bytes.clear();
+        (self.open, self.in_hint) = (None, false);
+    }
+
+    /// True after `quit`. The rest of the script is ignored.
+    pub fn has_quit(&self) -> bool {
+        self.has_quit
+    }
+
+    /// The splitter for a file that this script names. Hand it to [`Splitter::after_source`] at its end.
+    pub fn for_source(&self) -> Result<Splitter, Error> {
+        if self.depth == SOURCE_DEPTH_MAX {
+            return Err(Error::TooDeep { line: self.line });
+        }
+        Ok(Splitter { delimiter: self.delimiter.clone(), depth: self.depth + 1, ..Splitter::default() })
+    }
+
+    /// The delimiter that a file has chosen also holds after it.
+    pub fn after_source(&mut self, inner: Splitter) {
+        self.delimiter = inner.delimiter;
+    }
+
+    /// Takes the next line with its line feed, and appends the items that end in it, also those before an error.
+    pub fn line(&mut self, line: &[u8], ended: &mut Vec<Item>) -> Result<(), Error> {
+        let converted = line.strip_suffix(b"\r\n").map(|text| [text, b"\n"].concat());
+        let line = converted.as_deref().unwrap_or(line);
         self.line += 1;
+
         let mut at = 0;
-        while at < line.len() {
+        while at < line.len() && !self.has_quit {
             if !self.is_inside() {
                 self.statement.line = self.line;
                 at = line.len() - line[at..].trim_ascii_start().len();
@@ -82,22 +165,24 @@ impl Splitter {
     }
 
     /// Ends the script. Its last statement needs no delimiter.
-    pub fn end(mut self) -> Result<Option<Statement>, Error> {
+    pub fn end(&mut self) -> Result<Option<Item>, Error> {
         if self.open.is_some() || self.in_hint {
-            Err(Error::Unclosed { line: self.statement.line })
-        } else {
-            Ok(self.take())
+            return Err(Error::Unclosed { line: self.statement.line });
         }
+
+        // Editors of DOS end a file with Ctrl-Z.
+        while self.statement.bytes.pop_if(|byte| *byte <= b' ').is_some() {}
+        Ok(self.take())
     }
 
-    fn take(&mut self) -> Option<Statement> {
+    fn take(&mut self) -> Option<Item> {
         let mut bytes = std::mem::take(&mut self.statement.bytes);
         bytes.truncate(bytes.trim_ascii_end().len());
-        (!bytes.is_empty()).then_some(Statement { line: self.statement.line, bytes })
+        (!bytes.is_empty()).then_some(Item::Statement(Statement { line: self.statement.line, bytes }))
     }
 
     /// Takes the token at or after `at`, and returns the offset after it.
-    fn token(&mut self, line: &[u8], at: usize, ended: &mut Vec<Statement>) -> Result<usize, Error> {
+    fn token(&mut self, line: &[u8], at: usize, ended: &mut Vec<Item>) -> Result<usize, Error> {
         let (mut lexer, open) = (Lexer::resume(line, at), self.open.take());
         let Some(Token { kind, start, mut end }) =
             open.map(|first| lexer.go_on(first)).or_else(|| lexer.next())
@@ -106,27 +191,46 @@ impl Splitter {
             return Ok(line.len());
         };
         let (first, is_first) = (open.unwrap_or(line[start]), self.statement.bytes.is_empty());
+
+        if kind == Kind::Word
+            && is_first
+            && let Some(after) = self.named_command(line, start..end, ended)?
+        {
+            return Ok(after);
+        }
+
         match kind {
-            Kind::Word if is_first && line[start..end].eq_ignore_ascii_case(b"delimiter") => {
-                return self.choose(line, end);
-            }
-            Kind::Word
-                if is_first
-                    && line[start..end].eq_ignore_ascii_case(b"use")
-                    && self.take_use(&line[end..]) =>
+            // A delimiter such as `#` begins no comment.
+            Kind::Comment | Kind::Hint
+                if open.is_none() && !self.in_hint && line[start..].starts_with(&self.delimiter) =>
             {
                 ended.extend(self.take());
-                return Ok(line.len());
+                return Ok(start + self.delimiter.len());
             }
-            Kind::Sign(b'\\') if !self.in_hint && matches!(line.get(end), Some(b'g' | b'G')) => {
-                ended.extend(self.take());
+            // Before a statement, two dashes begin a comment even without a blank after them.
+            Kind::Sign(b'-') if is_first && line.get(end) == Some(&b'-') => {
+                return self.line_comment(line, at, start, is_first);
+            }
+            Kind::Sign(b'\\') if matches!(&line[end..], b"" | b"\n") => {
+                self.statement.bytes.extend_from_slice(&line[at..start]);
+                return Ok(end);
+            }
+            Kind::Sign(b'\\') if line[end] == b'N' => {
+                self.statement.bytes.extend([&line[at..start], b" NULL "].concat());
                 return Ok(end + 1);
+            }
+            Kind::Sign(b'\\') => {
+                let command = command::of_letter(line[end]);
+                if let Some(command) = command.filter(|it| !self.in_hint || it.action == Action::Charset) {
+                    self.statement.bytes.extend_from_slice(&line[at..start]);
+                    return self.short_command(command, line, end + 1, ended);
+                }
             }
             Kind::Hint
                 if is_first
                     && line[end..].strip_prefix(b"!").unwrap_or(&line[end..]).starts_with(SANDBOX) =>
             {
-                self.open = Some(b'/');
+                (self.open, self.in_sandbox) = (Some(b'/'), true);
                 return Ok(end);
             }
             Kind::Hint => self.in_hint = true,
@@ -167,139 +271,130 @@ impl Splitter {
         }
         Ok(end)
     }
+}
 
-    /// Takes the `rest` of a line after `use`, if only the client would understand it: the name has a hyphen, or no delimiter follows.
-    fn take_use(&mut self, rest: &[u8]) -> bool {
-        let delimited = rest.trim_ascii().strip_suffix(&self.delimiter[..]);
-        let word = delimited.unwrap_or(rest).trim_ascii();
-        let name = match word {
-            [b'`', name @ .., b'`'] if delimited.is_none() => name,
-            _ => word,
+/// The client's commands.
+impl Splitter {
+    /// The argument that begins at `at`, and the offset after it. It ends with the line, or at the delimiter.
+    fn argument<'a>(&self, line: &'a [u8], at: usize) -> (&'a [u8], usize) {
+        let rest = &line[at..];
+        let rest = &rest[..rest.iter().position(|byte| *byte == b'\r').unwrap_or(rest.len())];
+        let end = if self.in_hint { b"*/" } else { &self.delimiter[..] };
+        let is_in_comment = |bytes: usize| {
+            [&b" --"[..], b"\t--", b"#", b"/*"]
+                .iter()
+                .any(|start| command::find(&rest[..bytes], start).is_some())
         };
 
-        let is_name = name.first().is_some_and(u8::is_ascii_alphanumeric)
-            && name.iter().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(byte));
-        let is_command = is_name && (name.contains(&b'-') || delimited.is_none() && rest.ends_with(b"\n"));
-        if is_command {
-            self.statement.bytes = [b"USE `", name, b"`"].concat();
+        match command::find(rest, end).filter(|bytes| !is_in_comment(*bytes)) {
+            Some(bytes) if self.in_hint => (&rest[..bytes], at + bytes),
+            Some(bytes) => (&rest[..bytes], at + bytes + end.len()),
+            None => (rest, at + rest.len()),
         }
-        is_command
+    }
+
+    /// Carries out the command that a statement's first word names, and returns the offset after it. `None` if the statement is SQL.
+    fn named_command(
+        &mut self,
+        line: &[u8],
+        word: std::ops::Range<usize>,
+        ended: &mut Vec<Item>,
+    ) -> Result<Option<usize>, Error> {
+        let Some(command) = command::named(&line[word.clone()]) else { return Ok(None) };
+        if command.action == Action::Delimiter {
+            return self.choose(line, word.end).map(Some);
+        }
+
+        let (argument, after) = self.argument(line, word.end);
+        let is_command = match command.action {
+            // The server has this statement too, and reads its other forms.
+            Action::Use => command::only_name(argument).is_some_and(|name| !name.is_empty()),
+            _ if command.has_argument => argument.first().is_none_or(u8::is_ascii_whitespace),
+            _ => argument.trim_ascii().is_empty(),
+        };
+        if !is_command {
+            return Ok(None);
+        }
+        self.carry_out(command, argument, ended).map(|()| Some(after))
+    }
+
+    /// Carries out a command whose backslash and letter end at `at`, and returns the offset after it.
+    fn short_command(
+        &mut self,
+        command: &Command,
+        line: &[u8],
+        at: usize,
+        ended: &mut Vec<Item>,
+    ) -> Result<usize, Error> {
+        if command.action == Action::Delimiter {
+            return self.choose(line, at);
+        }
+
+        let (argument, after) = if command.has_argument { self.argument(line, at) } else { (&[][..], at) };
+        self.carry_out(command, argument, ended).map(|()| after)
+    }
+
+    fn carry_out(&mut self, command: &Command, argument: &[u8], ended: &mut Vec<Item>) -> Result<(), Error> {
+        let line = self.line;
+        let refusal = |why| Error::Command { line, name: command.name, why };
+        let name = || command::only_name(argument).ok_or(refusal("takes one name, and nothing after it"));
+        let statement = |words, name: Vec<u8>| {
+            (!name.is_empty())
+                .then(|| Item::Statement(Statement { line, bytes: command::with_name(words, &name) }))
+        };
+
+        match command.action {
+            Action::Charset => ended.push(statement("SET NAMES", name()?).ok_or(refusal("needs a name"))?),
+            Action::Use => ended.push(statement("USE", name()?).ok_or(refusal("needs a name"))?),
+            Action::Connect => {
+                let selection = statement("USE", name()?);
+                ended.push(Item::Connect { line });
+                ended.extend(selection);
+            }
+            Action::Source if self.in_sandbox => {
+                return Err(refusal("is not allowed after the line that enables the sandbox mode"));
+            }
+            Action::Source if self.is_inside() => return Err(refusal("stands inside a statement")),
+            Action::Source => match argument.trim_ascii() {
+                [] => return Err(refusal("needs the name of a file")),
+                [b'\'', file @ .., b'\''] | [b'"', file @ .., b'"'] | file => {
+                    ended.push(Item::Source { line, file: file.to_vec() });
+                }
+            },
+            Action::Clear => self.clear(),
+            Action::Go => ended.extend(self.take()),
+            Action::Quit => self.has_quit = true,
+            Action::Sandbox => self.in_sandbox = true,
+            Action::Delimiter | Action::Nothing => {}
+            Action::Refused => return Err(refusal("is not supported")),
+        }
+        Ok(())
     }
 
     /// Takes the word after `DELIMITER`, which ends at `at`. The word may be in quotes.
     fn choose(&mut self, line: &[u8], at: usize) -> Result<usize, Error> {
-        let rest = line[at..].trim_ascii_start();
-        let word = rest.split(u8::is_ascii_whitespace).next().unwrap_or_default();
-        let delimiter = match word {
-            [open @ (b'\'' | b'"' | b'`'), inside @ .., close] if open == close => inside,
-            _ => word,
-        };
-        if delimiter.is_empty() || delimiter.len() > DELIMITER_BYTES_MAX || delimiter.contains(&b'\\') {
-            return Err(Error::Delimiter { line: self.line });
-        }
-        self.delimiter = delimiter.to_vec();
-        Ok(line.len() - rest.len() + word.len())
+        let is_valid =
+            |word: &[u8]| (1..=DELIMITER_BYTES_MAX).contains(&word.len()) && !word.contains(&b'\\');
+        let chosen = command::first_word(&line[at..]).filter(|(word, _)| is_valid(word));
+        let (delimiter, rest) = chosen.ok_or(Error::Delimiter { line: self.line })?;
+
+        self.delimiter = delimiter;
+        Ok(if rest.trim_ascii() == b";" { line.len() } else { line.len() - rest.len() })
     }
 }
 
-/// Splits a whole script.
+/// Splits a whole script, without reading the files that it names.
+pub fn items(script: &[u8]) -> Result<Vec<Item>, Error> {
+    let (mut splitter, mut items) = (Splitter::default(), Vec::new());
+    script.split_inclusive(|byte| *byte == b'\n').try_for_each(|line| splitter.line(line, &mut items))?;
+    items.extend(splitter.end()?);
+    Ok(items)
+}
+
+/// Splits a whole script that opens no file and no other session.
 pub fn all(script: &[u8]) -> Result<Vec<Statement>, Error> {
-    let (mut splitter, mut statements) = (Splitter::default(), Vec::new());
-    script
-        .split_inclusive(|byte| *byte == b'\n')
-        .try_for_each(|line| splitter.line(line, &mut statements))?;
-    statements.extend(splitter.end()?);
-    Ok(statements)
+    items(script)?.into_iter().map(Item::into_statement).collect()
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use plait_base::Draws;
-
-    fn split(script: &str) -> Vec<String> {
-        all(script.as_bytes())
-            .unwrap()
-            .into_iter()
-            .map(|statement| String::from_utf8(statement.bytes).unwrap())
-            .collect()
-    }
-
-    #[test]
-    fn statements_end_outside_quotes_and_comments() {
-        for (script, statements) in [
-            ("a; b ;\n ;; ", &["a", "b"][..]),
-            (
-                "DELETE FROM k\n-- WHERE id = 2;\nWHERE id = 1;",
-                &["DELETE FROM k\n-- WHERE id = 2;\nWHERE id = 1"],
-            ),
-            ("UPDATE k SET n = 5--1 WHERE id = 1; b", &["UPDATE k SET n = 5--1 WHERE id = 1", "b"]),
-            ("SELECT 1 # old; DELETE FROM k;", &["SELECT 1 # old; DELETE FROM k;"]),
-            ("SELECT 'a;\nb', \"\\\";\", `;\\`; b", &["SELECT 'a;\nb', \"\\\";\", `;\\`", "b"]),
-            ("/* a;\n b */ c /*/ ; */ d; /* end */\n-- end", &["c /*/ ; */ d"]),
-            ("/*Magento's; */ a; /*!50003 b; '*/' */; c", &["a", "/*!50003 b; '*/' */", "c"]),
-            ("\u{feff}a;\r\n-- b;\r\n\u{feff}c;\r\n", &["a", "c"]),
-            ("-- a;\rb\r-- c;\rd;\re", &["b\r-- c;\n\rd", "e"]),
-            ("DELIMITER //\na; b//\ndelimiter '$$'\nEND$$ c $$\nDELIMITER ;\nd;", &["a; b", "END", "c", "d"]),
-            (
-                "use a\r\nUSE a-b;\nuse `c`\nuse d;\nuse\ne;",
-                &["USE `a`", "USE `a-b`", "USE `c`", "use d", "use\ne"],
-            ),
-            ("a '\\G' 1\\G b \\N\\g;", &["a '\\G' 1", "b \\N"]),
-            ("SELECT 1 AS\ndelimiter ;", &["SELECT 1 AS\ndelimiter"]),
-            ("/*M!999999\\- enable the sandbox mode */ \n/*!999999\\- too */\na", &["a"]),
-        ] {
-            assert_eq!(split(script), statements, "{script:?}");
-        }
-    }
-
-    #[test]
-    fn an_unclear_script_is_refused_with_its_line() {
-        for (script, error) in [
-            ("a;\nDELETE FROM k /* WHERE\n", Error::Unclosed { line: 2 }),
-            ("a 'b;\n", Error::Unclosed { line: 1 }),
-            ("a;\n\n/*! b;", Error::Unclosed { line: 3 }),
-            ("DELIMITER\n", Error::Delimiter { line: 1 }),
-            ("DELETE FROM k -- one\rWHERE id = 1;\n", Error::CarriageReturn { line: 1 }),
-        ] {
-            assert_eq!(all(script.as_bytes()), Err(error), "{script:?}");
-        }
-        let line = vec![b' '; STATEMENT_BYTES_MAX + 1];
-        assert_eq!(Splitter::default().line(&line, &mut Vec::new()), Err(Error::TooLong { line: 1 }));
-    }
-
-    #[test]
-    fn joined_statements_come_apart_again() {
-        let pieces: [&[u8]; 16] = [
-            b"x",
-            b"5--1",
-            b"'\xff;\n'",
-            b"'\\';'",
-            b"'\\\\'",
-            b"''';'",
-            b"\"//\"",
-            b"`;``\\`",
-            b"-- ';\n",
-            b"#\";\r\n",
-            b"/* ;'\n*/",
-            b"/*! ; */",
-            b"\n",
-            b"delimiter",
-            b"'\\\n;'",
-            b"/**/",
-        ];
-        for seed in 0..2000 {
-            let mut draws = Draws::new(seed, "split", 0);
-            let (mut script, mut statements) = (Vec::new(), Vec::new());
-            for _ in 0..draws.between(1, 4) {
-                let delimiter = *draws.pick(&[";", "//", "$$", ";;"]);
-                let middle: Vec<&[u8]> = (0..draws.below(6)).map(|_| *draws.pick(&pieces)).collect();
-                statements.push([b"a ", &middle.join(&b' ')[..], b" z"].concat());
-                script.extend(format!("/* ; */ -- ;\nDELIMITER {delimiter}\n").bytes());
-                script.extend(statements.last().unwrap().iter().chain(delimiter.as_bytes()).chain(b" "));
-            }
-            let found: Vec<_> = all(&script).unwrap().into_iter().map(|statement| statement.bytes).collect();
-            assert_eq!(found, statements, "seed {seed}");
-        }
-    }
-}
+mod tests;

@@ -4,8 +4,12 @@ use crate::aim::{Aim, Failure, Service};
 use crate::context::Context;
 use crate::events::{self, Event};
 use crate::fail::{Code, Fail, Res};
+use crate::ports::Block;
+use crate::service::resp;
 use crate::supervise::talk::{self, Ask, Done};
 use crate::text::quoted;
+use plait_library::resp::Answer;
+use plait_proto::doors;
 use std::time::Duration;
 
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -44,7 +48,28 @@ pub async fn make(ctx: &Context, aim: Aim) -> Res<Done> {
         return Err(Fail::usage("no request can be found by this text", why)
             .next("for example: 'INSERT INTO orders'"));
     }
-    talk::deed(&ctx.place, &Ask::Aim { text: command(&aim), aim }, ANSWER_MAX).await
+
+    let service = aim.service;
+    let mut done = talk::deed(&ctx.place, &Ask::Aim { text: command(&aim), aim }, ANSWER_MAX).await?;
+    if service == Service::Cache && recall_sentinel_clients(ctx).await.is_some_and(|closed| closed > 0) {
+        done.text += "; it has closed the primary's connections, so that the clients of Sentinel come through the proxy";
+    }
+    Ok(done)
+}
+
+/// Closes the primary's connections if Sentinel has sent a client past the proxy, and returns their number.
+async fn recall_sentinel_clients(ctx: &Context) -> Option<i64> {
+    std::fs::remove_file(ctx.place.run().join(doors::BYPASSED_PROXY_FILE)).ok()?;
+
+    let view = talk::view(&ctx.place).await.ok()?;
+    let primary = view.doors.get(doors::CACHE_FRONT.name)?.main?;
+    let port = Block::new(view.port_base).ok()?.port(&doors::CACHE, primary);
+    let kill = async { resp::open(&ctx.place, port).await?.ask(&["CLIENT", "KILL", "TYPE", "normal"]).await };
+
+    match tokio::time::timeout(ANSWER_MAX, kill).await {
+        Ok(Ok(Answer::Integer(closed))) => Some(closed),
+        _ => None,
+    }
 }
 
 /// A fault that has hit.

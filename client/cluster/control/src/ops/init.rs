@@ -1,15 +1,16 @@
 //! Fills a new cluster before its first start.
 //!
-//! It is filled in another directory, and on 127.0.0.1 only. Invariant: it gets its place when it is complete, so no
-//! error and no kill leaves a cluster with a part of the data.
+//! It is filled in another directory, at other ports, and on 127.0.0.1 only. Invariant: it gets its place and its ports when it
+//! is complete, so no client sees a part of the data, and no error or kill leaves one.
 
 use super::owner::{self, Removal};
 use super::{down, up};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Origin, Setting, USERS};
 use crate::context::Context;
 use crate::exposure::LISTEN_ADDRESS;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
+use crate::ports::{ANY_BASE, DEFAULT_BASE};
 use crate::process::Process;
 use crate::real::choice::Choice;
 use std::fs::File;
@@ -17,11 +18,28 @@ use std::time::Duration;
 
 /// The directory for such clusters, among the others. No cluster can have this name.
 const STAGING: &str = ".init";
+const CONSECUTIVE_IDS: &str = "sql.consecutive_ids";
+
+/// What differs for a cluster that is being made.
+#[derive(Debug, Default)]
+pub struct Birth {
+    /// True if n1 generates the ids of a single server while it is filled.
+    pub has_consecutive_ids: bool,
+    /// Keys and values that its `cluster.toml` keeps.
+    pub settings: Vec<(String, String)>,
+}
+
+/// Takes the flag for consecutive ids out of the settings. They are safe only while the cluster is filled, so no other may have it.
+pub(super) fn take_flag(place: &Place, flags: &mut Vec<String>) -> Option<Setting> {
+    let is_meant = |flag: &mut String| flag == CONSECUTIVE_IDS && place.home.ends_with(STAGING);
+    flags.extract_if(.., is_meant).last().map(|key| Setting { key, value: true.into(), origin: Origin::Flag })
+}
 
 /// Does nothing if the cluster exists. `fill` gets the place of the running cluster.
 pub async fn if_new(
     ctx: &Context,
     options: &up::Options,
+    birth: &Birth,
     fill: impl AsyncFnOnce(&Place) -> Res<()>,
 ) -> Res<()> {
     let place = &ctx.place;
@@ -32,9 +50,12 @@ pub async fn if_new(
     // A wrong setting must not wait for a long load.
     let mut options = options.clone();
     let owner = owner::take_flag(&mut options.set)?;
+    options.set.splice(..0, birth.settings.iter().map(|(key, value)| format!("{key}={value}")));
     let mut flags = options.set.clone();
     Choice::take(&mut flags)?;
-    up::settings(place, &mut Cluster::new(crate::ports::DEFAULT_BASE)?, &flags, false)?;
+    let mut planned = Cluster::new(DEFAULT_BASE)?;
+    up::settings(place, &mut planned, &flags, false)?;
+    let _reservation = up::find_block(ctx, &options, &mut planned, true)?;
 
     let staging = ctx.at(Place::new(place.home.join(STAGING), &place.name)?).silent();
     home::make_dir(&staging.place.home)?;
@@ -47,7 +68,10 @@ pub async fn if_new(
         down::down(&staging, true).await?;
     }
 
+    options.port_base = Some(ANY_BASE);
     options.set.push(format!("{LISTEN_ADDRESS}=127.0.0.1"));
+    options.set.extend(["proxy.sql_port=0", "proxy.cache_port=0"].map(str::to_owned));
+    options.set.extend(birth.has_consecutive_ids.then(|| CONSECUTIVE_IDS.to_owned()));
     owner::appoint(&staging.place, Process::myself(), Removal::Nothing)?;
     let filled = async {
         Box::pin(up::up(&staging, &options, None)).await?;
@@ -61,6 +85,15 @@ pub async fn if_new(
         .map_err(|fail| fail.leaving("No cluster was made, so the next start loads all files again."))
         .and(ended)?;
 
+    let mut cluster = Cluster::load(&staging.place)?;
+    // The start has kept the users.
+    for (key, value) in birth.settings.iter().filter(|(key, _)| !key.starts_with(USERS)) {
+        cluster.keep(&[Setting { key: key.clone(), value: value.as_str().into(), origin: Origin::File }]);
+    }
+    cluster.base = planned.base;
+    cluster.save(&staging.place)?;
+
+    owner::hand_over(place, &staging.place)?;
     std::fs::rename(staging.place.dir(), place.dir())
         .and_then(|()| File::open(&place.home)?.sync_all())
         .map_err(|error| Fail::file("make", &place.dir(), &error))?;

@@ -64,6 +64,18 @@ pub(super) fn is_private(place: &Place) -> bool {
     Ownership::read(place).is_some_and(|it| it.removal == Removal::Home)
 }
 
+/// Clears the place of a cluster that does not exist yet, for one that is moved there. That one gets the place's owner.
+pub(super) fn hand_over(place: &Place, moved: &Place) -> Res<()> {
+    let path = Ownership::path(place);
+    if path.exists() {
+        std::fs::rename(&path, Ownership::path(moved)).map_err(|error| Fail::file("move", &path, &error))?;
+    }
+
+    // If it has other files, the move fails and says so.
+    let _ = std::fs::remove_dir(place.run());
+    Ok(())
+}
+
 /// True if a living process other than this one owns the cluster.
 pub fn has_other(place: &Place) -> bool {
     Ownership::read(place).is_some_and(|it| it.owner.alive() && it.owner != Process::myself())

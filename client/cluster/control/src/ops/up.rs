@@ -9,7 +9,7 @@
 
 use super::owner::{self, Removal};
 use super::upgrade::Formats;
-use super::{config, console, copies, down, ready, real, unit};
+use super::{config, console, copies, down, init, ready, real, unit};
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
 use crate::exposure::{self, Exposure};
@@ -97,7 +97,10 @@ pub(super) fn settings(
         exposure::set_password(cluster, &password);
     }
 
-    let mut settings = cluster::settings(cluster, &cluster::keys()?, flags, &variable)?;
+    let mut flags = flags.to_vec();
+    let consecutive_ids = init::take_flag(place, &mut flags);
+    let mut settings = cluster::settings(cluster, &cluster::keys()?, &flags, &variable)?;
+    settings.extend(consecutive_ids);
     if is_running {
         exposure::keep(&Exposure::of(place), &mut settings)?;
     }
@@ -131,6 +134,13 @@ pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
         Err(fail)
     };
     ctx.cancelled_by_signals(work).await
+}
+
+/// For a supervisor that answers, and is no process that this one can see.
+fn in_use(place: &Place) -> Fail {
+    let what = format!("the volume with {} is in use", place.dir().display());
+    Fail::state(what, "another container runs this cluster, and keeps serving")
+        .next("stop that container, or give this one a volume of its own")
 }
 
 fn interrupted() -> Fail {
@@ -230,7 +240,11 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
-    let running = talk::view(place).await.ok().filter(|view| view.cluster == cluster.id && view.kept);
+    let view = talk::view(place).await.ok();
+    if view.as_ref().is_some_and(|view| !view.process.alive()) && talk::view(place).await.is_ok() {
+        return Err(in_use(place));
+    }
+    let running = view.filter(|view| view.cluster == cluster.id && view.kept);
     let settings = settings(place, &mut cluster, &flags, running.is_some())?;
     cluster.conflicts().iter().for_each(|conflict| ctx.note(conflict));
     cluster.keep_nodes(place, &settings)?;
@@ -481,7 +495,7 @@ fn check_directory(place: &Place) -> Res<Option<String>> {
 /// Chooses the port block. This is either the cluster's existing block or a block given on the command line.
 /// A new cluster gets the next free block by default. No other `plait up` takes a block that was searched for while
 /// the result is kept.
-fn choose_block(
+pub(super) fn find_block(
     ctx: &Context,
     args: &Options,
     cluster: &mut Cluster,
@@ -540,7 +554,18 @@ fn choose_block(
     } else if let Some((name, port)) = cluster.block().taken() {
         return Err(refusal(ctx, cluster.block(), &name, port));
     }
-    cluster.save(place).map(|()| reservation)
+    Ok(reservation)
+}
+
+/// Like [`find_block`], and saves the choice.
+fn choose_block(
+    ctx: &Context,
+    args: &Options,
+    cluster: &mut Cluster,
+    fresh: bool,
+) -> Res<Option<TcpListener>> {
+    let reservation = find_block(ctx, args, cluster, fresh)?;
+    cluster.save(&ctx.place).map(|()| reservation)
 }
 
 /// Explains that a port of the block is taken. If the port belongs to another cluster in this data directory,

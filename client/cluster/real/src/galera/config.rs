@@ -30,6 +30,7 @@ impl Server<'_> {
         let options: String =
             production::provider_options(own).iter().map(|part| format!("{part};")).collect();
         let own = production::my_cnf(own);
+        let defaults = session_defaults(self.settings);
         // Galera's default is to give up after 30 s without a Primary component. The keeper would only start it again.
         let wait = if options.contains("pc.wait_prim_timeout") { "" } else { "pc.wait_prim_timeout=P30D;" };
         format!(
@@ -46,7 +47,7 @@ innodb_autoinc_lock_mode = 2
 wsrep_auto_increment_control = OFF
 auto_increment_increment = 3
 auto_increment_offset = {number}
-
+{defaults}
 {own}
 
 # The cluster relies on the rest.
@@ -71,6 +72,21 @@ wsrep_sst_receive_address = {me}:444{number}
 "
         )
     }
+}
+
+/// The lines for the values with which sessions begin. A zone with a name is not among them: the server gets it in `TZ`.
+fn session_defaults(settings: &Settings) -> String {
+    let offset = settings.get("sql.time_zone").filter(|zone| zone.starts_with(['+', '-']));
+    let values = [
+        ("default_time_zone", offset),
+        ("sql_mode", settings.get("sql.mode")),
+        ("transaction_isolation", settings.get("sql.transaction_isolation")),
+    ];
+
+    let line = |(name, value): (&str, Option<String>)| {
+        Some(format!("{name} = '{}'\n", value?.split_whitespace().collect::<String>()))
+    };
+    values.into_iter().filter_map(line).collect()
 }
 
 fn literal(text: &str) -> String {

@@ -1,9 +1,9 @@
-//! Carries clients to a Sentinel. During a sweep, its answers name the front door in place of the primary.
+//! Carries clients to a Sentinel. While the front door reads requests, its answers name the front door in place of the primary.
 
 use super::config::Chosen;
 use crate::keeper::{self, Keeper};
 use crate::network::address;
-use plait_proto::doors::{ANNOUNCED_PRIMARY_FILE, REPLICA};
+use plait_proto::doors::{REPLICA, announced_primary};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -22,8 +22,7 @@ fn spellings(address: SocketAddr) -> [String; 2] {
 
 /// `None` if the answer stays as it is.
 fn rewritten(keeper: &Keeper, answer: &[u8]) -> Option<String> {
-    let announced =
-        std::fs::read_to_string(keeper.place.run().join(ANNOUNCED_PRIMARY_FILE)).ok()?.parse().ok()?;
+    let announced = announced_primary(&keeper.place.run())?.parse().ok()?;
     let primary = Chosen::now(&keeper.place).primary;
     let pairs = spellings(address(primary, keeper.block.port(&REPLICA, primary)))
         .into_iter()

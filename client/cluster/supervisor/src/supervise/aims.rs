@@ -36,6 +36,16 @@ impl Supervisor {
         self.read().doors.get(door.name).map_or(0, |view| view.connections)
     }
 
+    /// Lets Sentinels name the proxy as the primary while it reads the cache's requests, and only then.
+    pub(super) fn announce_primary(&self) {
+        let file = self.read().place.run().join(doors::ANNOUNCED_PRIMARY_FILE);
+        let written = match self.aims.taps.are_wanted(Service::Cache) {
+            true => home::replace(&file, &ports::local(self.block().front(&doors::CACHE_FRONT)).to_string()),
+            false => home::remove(&file),
+        };
+        written.unwrap_or_else(|fail| log(&fail.what));
+    }
+
     fn check_no_sweep(&self) -> Res<()> {
         if !self.aims.taps.is_swept() {
             return Ok(());
@@ -53,6 +63,7 @@ impl Supervisor {
             Service::Sql => self.aims.hidden.send(()).map_or(0, |()| self.aims.hidden.receiver_count()),
         };
         self.aims.taps.aim(format!("f{}", self.read().faults_made + 1), aim);
+        self.announce_primary();
 
         let mut done: Done = self.make(text, (Vec::new(), LinkRule::default()), Vec::new()).await;
         if closed > 0 {
@@ -89,10 +100,8 @@ impl Supervisor {
             return;
         }
         let close_doors = || self.close_door(Service::Sql) + self.close_door(Service::Cache);
-        let announced = self.read().place.run().join(doors::ANNOUNCED_PRIMARY_FILE);
-        let front = ports::local(self.block().front(&doors::CACHE_FRONT));
-        home::replace(&announced, &front.to_string()).unwrap_or_else(|fail| log(&fail.what));
         self.aims.taps.begin_sweep(settings, close_doors());
+        self.announce_primary();
 
         let (mut lines, mut order) = (BufReader::new(read).lines(), Some(Order::Look));
         while let Some(asked) = order {
@@ -105,7 +114,7 @@ impl Supervisor {
 
         // No session keeps the sweep's settings.
         self.aims.taps.end_sweep();
-        home::remove(&announced).unwrap_or_else(|fail| log(&fail.what));
+        self.announce_primary();
         close_doors();
     }
 }

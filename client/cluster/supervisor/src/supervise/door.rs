@@ -13,9 +13,11 @@ mod tapping;
 
 use super::talk::{DoorView, NodeState};
 use super::{Supervisor, log};
+use crate::exposure::Exposure;
 use crate::fail::Res;
+use crate::home::Place;
 use crate::http;
-use crate::ports::{Block, local};
+use crate::ports::{self, Block, local};
 use crate::slot::Slot;
 use crate::task::spawn_local;
 use plait_aim::sql::Begun;
@@ -26,7 +28,7 @@ use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use plait_wire::mysql::follow::packet_bytes;
 use routes::Routes;
 use std::cell::{Cell, RefCell};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::task::Poll;
@@ -85,7 +87,8 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 /// Listens on all forwarding doors of the cluster.
-pub(super) fn bind(block: Block, addresses: &[Ipv4Addr]) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
+pub(super) fn bind(place: &Place, block: Block) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
+    let addresses = Exposure::of(place).addresses();
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
         Kind::Served => None,
@@ -93,7 +96,9 @@ pub(super) fn bind(block: Block, addresses: &[Ipv4Addr]) -> Res<Vec<(Passage, Ve
     passages
         .map(|passage| {
             let reader = std::ptr::eq(passage.to, &doors::SQL).then(|| block.reader());
-            let ports = [block.front(passage.door)].into_iter().chain(reader);
+            let further = ports::further(place).filter(|(door, _)| std::ptr::eq(*door, passage.door));
+            let ports =
+                [block.front(passage.door)].into_iter().chain(reader).chain(further.map(|(_, port)| port));
             let places = ports.flat_map(|port| addresses.iter().map(move |address| (*address, port)));
             let listeners = places.map(|(address, port)| {
                 listen((address, port).into()).map_err(|_| block.refusal(passage.door.title, port))

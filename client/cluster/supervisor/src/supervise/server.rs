@@ -282,6 +282,7 @@ impl Supervisor {
         };
         let faults: Vec<String> = healed.iter().map(|fault| fault.id.clone()).collect();
         faults.iter().for_each(|id| self.aims.taps.heal(id));
+        self.announce_primary();
         let list: Vec<String> = healed.iter().map(|fault| format!("{} ({})", fault.id, fault.text)).collect();
         let text = if list.is_empty() {
             "there was no fault to heal".into()

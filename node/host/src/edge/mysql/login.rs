@@ -120,6 +120,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             keeps_database: false,
             home: self.shared.database.clone(),
             collation: self.shared.collation,
+            globals: self.shared.globals.clone(),
             handshake_collation: login.charset.into(),
             packet_bytes_max: Some(self.shared.packet_bytes_max),
             connection: self.place.number(),

@@ -1,0 +1,140 @@
+//! The image's entry point follows MariaDB's conventions. Each container has its own network, mounts and process ids.
+
+use super::WAIT_MAX;
+use plait_tests::cluster::{Cluster, Ran, programs};
+use plait_tests::need;
+use plait_tests::tree::root;
+use std::fs;
+
+/// Makes the container, and defines `start` and `stop`. The programs are mounted where any uid can reach them.
+const CONTAINER: &str = r#"
+    set -e
+    umount --all --lazy --no-canonicalize --types fuse,fuse.plait
+    [ ! -e /dev/fuse ] || mount -o bind,nodev /dev/fuse /dev/fuse
+    ip link set lo up
+    ip address add 192.0.2.1/32 dev lo
+
+    mkdir -p volume init
+    chmod -R a+rX init
+    mount -t tmpfs none /mnt
+    for dir in volume:plait init:init "$1":bin "$2":image; do
+        mkdir /mnt/${dir##*:}
+        mount --bind "${dir%:*}" /mnt/${dir##*:}
+    done
+    cd /mnt/plait
+
+    unset PLAIT_HOME PLAIT_NAME PLAIT_PORT_BASE XDG_STATE_HOME TZ
+    export HOME=/mnt/plait PATH=/mnt/bin:$PATH PLAIT_INIT_DIR=/mnt/init PLAIT_ADVERTISE_HOST=db
+
+    start() {
+        : > /mnt/log
+        "$@" >> /mnt/log 2>&1 &
+        service=$!
+        until grep -q 'plait down' /mnt/log; do
+            kill -0 $service || { cat /mnt/log >&2; exit 1; }
+            sleep 0.1
+        done
+        cat /mnt/log >&2
+    }
+    stop() { pkill -f '^plait container-start'; wait $service; }
+    sql() { mariadb --no-defaults -h 192.0.2.1 -P 3306 -N "$@"; }
+"#;
+
+fn can_run(cluster: &Cluster) -> bool {
+    let has_namespaces = || cluster.shell("unshare --net --pid --fork --mount-proc true").code == Some(0);
+    ["ip", "pkill", "script", "setpriv", "tini", "mariadb", "redis-cli"]
+        .into_iter()
+        .all(|name| need::met(name, need::on_path(name), "is not installed"))
+        && need::met("namespaces", has_namespaces(), "need root")
+}
+
+fn in_container(cluster: &Cluster, script: &str) -> Ran {
+    fs::write(cluster.home.join("script"), format!("{CONTAINER}{script}")).unwrap();
+    let (programs, image) = (programs(), root().join("client/programs"));
+    let namespaces = format!("timeout {} unshare --net --pid --kill-child --mount-proc", WAIT_MAX.as_secs());
+    cluster.shell(&format!("{namespaces} tini -- bash script '{}' '{}'", programs.display(), image.display()))
+}
+
+#[test]
+fn a_service_for_mariadb_starts_with_its_variables_options_and_files() {
+    let cluster = Cluster::new("image-mariadb");
+    if !can_run(&cluster) {
+        return;
+    }
+    fs::create_dir(cluster.home.join("init")).unwrap();
+    for (name, text) in [
+        (
+            "1.sql",
+            "GRANT ALL ON my_app.* TO 'app'@'%'; ALTER USER root@localhost ACCOUNT UNLOCK; CREATE DATABASE shop;
+            CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v TEXT, day DATE DEFAULT '0000-00-00');
+            INSERT INTO t (v) VALUES ('a'), ('b');",
+        ),
+        ("2.sh", r#"mariadb -u "$MARIADB_USER" -p"$MYSQL_PASSWORD" "$MYSQL_DATABASE" -e "INSERT INTO t (v) VALUES ('é')""#),
+        ("3.sh", r#"docker_process_sql <<< "INSERT INTO t (v) VALUES (CURRENT_USER())""#),
+    ] {
+        fs::write(cluster.home.join("init").join(name), text).unwrap();
+    }
+
+    // Root owns the volume, and the service starts as root on a terminal.
+    let script = r#"
+        echo 'root secret' > /mnt/secret
+        export MARIADB_DATABASE=my_app MYSQL_USER=app MYSQL_PASSWORD="it's" MARIADB_ROOT_PASSWORD_FILE=/mnt/secret
+        export MARIADB_AUTO_UPGRADE=1 TZ=Asia/Shanghai
+        options='--character-set-server=utf8mb4 --collation-server utf8mb4_unicode_ci --skip-name-resolve --set galera_compat=on'
+        look() {
+            sql -u app -p"it's" --default-character-set=utf8mb4 my_app -e "SELECT GROUP_CONCAT(id, v ORDER BY id) FROM t;
+                SELECT TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW()), @@collation_database, @@galera_compat"
+        }
+
+        start script -qec "/mnt/image/container-start mysqld $options" /dev/null
+        look
+        sql -u root -p'root secret' -e 'SELECT CURRENT_USER()'
+        sql -u app -p"it's" shop 2>&1 | cut -c 1-10
+        sql -u root 2>&1 | cut -c 1-10
+        sql -u plait -pplait 2>&1 | cut -c 1-10
+        redis-cli -h 192.0.2.1 PING | head -1
+        redis-cli -u "$(setpriv --reuid 1000 plait env | grep -o "redis://[^']*" | head -1 | sed 's/@.*/@192.0.2.1:6379/')" PING
+        ps -o uid= -C plait-node | sort -u | xargs
+        stop
+
+        MYSQL_PASSWORD=other start /mnt/image/container-start /mnt/image/container-start $options
+        look
+        stop"#;
+    let ran = in_container(&cluster, script).ok();
+
+    let data = "1a,2b,3é,4root@localhost\n8\tutf8mb4_unicode_ci\t1\n";
+    let logins = "root@%\nERROR 1044\nERROR 1045\nERROR 1045\nNOAUTH Authentication required.\nPONG\n";
+    assert_eq!(ran.out, format!("{data}{logins}1000\n{data}"), "{ran}");
+    for named in
+        ["MARIADB_AUTO_UPGRADE", "--skip-name-resolve", "only to a new one: MARIADB_DATABASE", "port 3306"]
+    {
+        assert!(ran.err.contains(named), "{named}: {ran}");
+    }
+    assert!(!ran.err.contains("root secret") && !ran.err.contains("it's"), "{ran}");
+}
+
+#[test]
+fn any_uid_runs_on_its_own_volume_and_a_second_service_is_refused() {
+    let cluster = Cluster::new("image-uid");
+    if !can_run(&cluster) {
+        return;
+    }
+
+    let script = r#"
+        /mnt/image/container-start echo 'a command'
+        echo 'echo a shell' | /mnt/image/container-start
+
+        chown 4242 /mnt/plait
+        export PLAIT_PASSWORD=secret
+        entry='env HOME=/ setpriv --reuid 4242 --regid 4242 --clear-groups /mnt/image/container-start'
+        start $entry
+        unshare --net --pid --fork --mount-proc sh -c "ip link set lo up; $entry" || echo "exit code $?"
+
+        sql -u plait -psecret shop -e 'CREATE TABLE t SELECT 7 n; SELECT n, @@sql_mode LIKE "ONLY_FULL%" FROM t'
+        stop
+        stat -c %u .local/state/plait/default/cluster.toml"#;
+    let ran = in_container(&cluster, script).ok();
+
+    assert_eq!(ran.out, "a command\na shell\nexit code 6\n7\t1\n4242\n", "{ran}");
+    assert!(ran.err.contains("is in use"), "{ran}");
+}
