@@ -204,13 +204,24 @@ impl Session {
         self.ask(Kind::Sql(text.to_owned()), true).await
     }
 
+    /// Begins again with the settings that a MySQL client gets: the configured database, collation, time zone, SQL mode and
+    /// isolation level. An open transaction is rolled back.
+    pub async fn attach(&mut self) -> Result<(), Error> {
+        self.ask(Kind::Attach(wire::Attach {}), false).await.map(drop)
+    }
+
     /// Runs statements that are separated by semicolons, until one fails. Those before it keep their effect.
     pub async fn statements(&mut self, text: &str) -> Result<Done, Error> {
         self.ask(Kind::Statements(text.to_owned()), true).await
     }
 
     async fn ask(&mut self, kind: Kind, writes: bool) -> Result<Done, Error> {
-        link::settle(self.reply(kind, writes).await?)
+        let reply = self.reply(kind, writes).await?;
+        if reply.wants_file.is_some() {
+            let message = "Loading local data is disabled; this client sends no files".to_owned();
+            return Err(Error::Refused { code: 3948, sqlstate: "42000".to_owned(), message, retry: false });
+        }
+        link::settle(reply)
     }
 
     pub(crate) async fn reply(&mut self, kind: Kind, writes: bool) -> Result<wire::Reply, Error> {

@@ -59,7 +59,26 @@ fn each_session_begins_with_the_configured_values() {
 }
 
 #[test]
-#[ignore = "it starts Galera"]
+fn a_sweep_sees_each_database_and_checks_in_the_servers_zone() {
+    let cluster = Cluster::new("service-sweep");
+    cluster.shell(&format!("{UP} --set sql.database=app")).ok();
+    let tables = "CREATE TABLE notes (placed DATETIME); CREATE DATABASE shop;
+        CREATE TABLE shop.orders (id INT AUTO_INCREMENT PRIMARY KEY, buyer TEXT)";
+    cluster.plait(&["sql", "-e", tables]).ok();
+
+    let order = r#"for try in 1 2 3; do plait sql -e "INSERT INTO shop.orders (buyer) VALUES ('$PLAIT_ORDER')" && exit; done; exit 1"#;
+    std::fs::write(cluster.home.join("order"), order).unwrap();
+    let check = "SELECT 1 FROM DUAL WHERE NOW() < UTC_TIMESTAMP() + INTERVAL 7 HOUR OR EXISTS (SELECT 1 FROM app.notes)";
+
+    let swept = cluster
+        .shell(&format!("plait sweep --late-by 50ms --check '{check}' --command 'sh order'"))
+        .refused(1);
+    assert!(swept.out.contains("shop.orders") && !swept.out.contains("UTC_TIMESTAMP"), "{swept}");
+    cluster.down();
+}
+
+#[test]
+#[ignore = "nightly"]
 fn real_servers_get_the_same_values_and_consecutive_ids() {
     if !["mariadbd", "rsync", "nft"].into_iter().all(need::program) {
         return;

@@ -41,6 +41,12 @@ impl Login {
         Ok(auth.then(|| text("cache.password").unwrap_or_else(|| "plait".to_owned())))
     }
 
+    /// True if a MySQL client's session begins with another database, time zone, mode or isolation level than a plain one of gRPC.
+    pub fn has_own_defaults(place: &Place) -> Res<bool> {
+        let keys = ["sql.database", "sql.time_zone", "sql.mode", "sql.transaction_isolation"];
+        Ok(Login::settings(place)?.iter().any(|setting| keys.contains(&setting.key.as_str())))
+    }
+
     /// Creates one client for each node, using this login.
     pub fn clients(&self, block: Block) -> [Client; 3] {
         Slot::ALL.map(|slot| Client::new(&[ports::local(block.grpc(slot))], &self.user, &self.password))

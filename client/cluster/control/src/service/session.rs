@@ -19,7 +19,13 @@ pub enum SqlSession {
 impl SqlSession {
     /// Its statements are never retried.
     pub async fn open(place: &Place, slot: Slot) -> Res<SqlSession> {
-        let session = Services::at(place)?.sql.session(place, slot, STATEMENT_MAX).await?;
+        let mut session = Services::at(place)?.sql.session(place, slot, STATEMENT_MAX).await?;
+        if let Ok(SqlSession::Grpc(plain)) = &mut session
+            && Login::has_own_defaults(place)?
+        {
+            session = plain.attach().await.and(session);
+        }
+
         session.map_err(|error| {
             Fail::state(format!("{slot} accepts no session"), error.to_string()).next("choose another node")
         })

@@ -28,6 +28,7 @@ use plait_proto::relay::{Carried, Relay, buffer_bytes};
 use plait_wire::mysql::follow::packet_bytes;
 use routes::Routes;
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -97,8 +98,12 @@ pub(super) fn bind(place: &Place, block: Block) -> Res<Vec<(Passage, Vec<TcpList
         .map(|passage| {
             let reader = std::ptr::eq(passage.to, &doors::SQL).then(|| block.reader());
             let further = ports::further(place).filter(|(door, _)| std::ptr::eq(*door, passage.door));
-            let ports =
-                [block.front(passage.door)].into_iter().chain(reader).chain(further.map(|(_, port)| port));
+            let ports = [block.front(passage.door)]
+                .into_iter()
+                .chain(reader)
+                .chain(further.map(|(_, port)| port))
+                .collect::<BTreeSet<u16>>()
+                .into_iter();
             let places = ports.flat_map(|port| addresses.iter().map(move |address| (*address, port)));
             let listeners = places.map(|(address, port)| {
                 listen((address, port).into()).map_err(|_| block.refusal(passage.door.title, port))
