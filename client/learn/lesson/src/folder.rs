@@ -91,7 +91,7 @@ fn entries(dir: &Path) -> Res<Vec<PathBuf>> {
 
 fn unreadable(path: &Path, why: String) -> Fail {
     Fail::usage(format!("{} can't be read as a lab", path.display()), why)
-        .next("docs/learn/labs.md describes a lab's folder")
+        .next("docs/learn/writing-labs.md describes a lab's folder")
 }
 
 /// Reads a folder. The lab's id is `id`, or else the folder's name. Folders inside it are ignored.
@@ -133,7 +133,7 @@ pub(crate) fn files_in(dir: &Path) -> Res<Files> {
 
 fn wrong(id: &str, path: &Path, line: usize, why: &str) -> Fail {
     Fail::usage(format!("the lab '{id}' can't be used"), format!("{}, line {line}: {why}", path.display()))
-        .next("correct that line; docs/learn/labs.md describes the format")
+        .next("correct that line; docs/learn/writing-labs.md describes the format")
 }
 
 pub(crate) fn text_of(id: &str, dir: &Path, files: &Files, file: &str) -> Res<String> {
