@@ -5,6 +5,7 @@
 //! Invariant: a sentence about a node or a client states only what an event or an answer recorded. An effect is told
 //! with the newest fault that stood at its time, and other faults of that time are named beside it.
 
+mod aimed;
 mod event;
 mod incident;
 mod real;

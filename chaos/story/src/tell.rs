@@ -151,7 +151,13 @@ pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option
         to_us: it.to_us,
         happened: scene.happened(&title),
         concluded: [scene.concluded(), scene.recovery()].concat(),
-        noticed: scene.noticed(answers),
+        noticed: match it.kind {
+            Kind::Aimed => [crate::aimed::noticed(it, events)]
+                .into_iter()
+                .chain(answers.map(Answers::sentence))
+                .collect(),
+            _ => scene.noticed(answers),
+        },
         safe: scene.safe(answers),
         title,
     };

@@ -222,3 +222,16 @@ fn a_unit_of_the_site_has_a_story_of_its_own() {
     assert_eq!(outages, [false, true, false, false]);
     assert_eq!(incidents(&events).len(), 1, "a unit is no node");
 }
+
+#[test]
+fn each_aimed_fault_says_what_its_own_client_noticed() {
+    let all = stories(&events(
+        "
+        1000 cluster fault_made id=f1 fault=aim answer-lost COMMIT
+        1100 cluster fault_made id=f2 fault=aim conflict UPDATE
+        2000 cluster aim_fired id=f1 request=COMMIT
+        2001 cluster faults_healed faults=f1",
+    ));
+    assert_eq!(all[0].noticed, ["The request `COMMIT` was done, and its client was not told."]);
+    assert_eq!(all[1].noticed, ["No such request came, so no client noticed anything."]);
+}

@@ -1,6 +1,7 @@
 //! The command line of `plait`: its commands and options, and the functions that carry them out.
 
 mod bench;
+mod dispatch;
 mod help;
 mod journal;
 mod lines;
@@ -126,7 +127,7 @@ pub enum Verb {
     /// Run a command of the cache: plait cache GET a, or on one node's copy: plait cache n2 GET a
     #[command(alias = "redis-cli")]
     Cache {
-        /// A node (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional; or --reset-login
+        /// A node, `leader` or `follower` (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional; or --reset-login
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<String>,
     },
@@ -143,7 +144,7 @@ pub enum Verb {
     Failover { service: verb::failover::Service },
     /// List, read and change the shared files
     Files {
-        /// Ask this node [default: the first one that serves]
+        /// Ask this node, `leader` or `follower`, as `plait files n2 ls` does [default: the first one that serves]
         #[arg(long)]
         node: Option<Slot>,
         #[command(subcommand)]
@@ -227,11 +228,18 @@ pub enum Verb {
     },
     #[command(flatten)]
     Disk(verb::fault::DiskVerb),
-    /// Undo one fault of links, clocks, disks or requests, or all of them
-    Heal {
-        /// A fault as `status` lists it, as in f1 [default: all]
+    /// Undo faults of links, clocks, disks and requests; with --all, also kills and pauses
+    #[command(name = "heal")]
+    HealWith {
+        /// A fault as `status` lists it, as in f1 [default: each of them]
         id: Option<String>,
+        /// Also start and resume all nodes and units, and wait until they serve
+        #[arg(long, conflicts_with = "id")]
+        all: bool,
     },
+    /// The same without `--all`, for programs that build this value.
+    #[command(skip)]
+    Heal { id: Option<String> },
     /// Cut the power of nodes; writes that were not synced are lost
     #[command(aliases = ["unplug", "crash"])]
     PowerOff {
@@ -409,7 +417,7 @@ impl Verb {
 
 #[derive(Debug, Args)]
 pub struct SqlArgs {
-    /// A node, `leader` or `follower` [default: the proxy]
+    /// A node, `leader` or `follower`; also written --node NODE [default: the proxy]
     pub node: Option<Slot>,
     /// Run these statements and end
     #[arg(short, long, value_name = "SQL")]
@@ -601,99 +609,12 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
         (Verb::Sql(args), Some(file)) => {
             complete(verb::sql::run_file(&ctx, &args, &file)).map(|()| ExitCode::SUCCESS)
         }
-        (other, _) => block_on(verb(&ctx, other)),
+        (other, _) => block_on(dispatch::verb(&ctx, other)),
     };
     if is_recorded {
         journal::note(&ctx.place, &words, began_us, &outcome);
     }
     outcome
-}
-
-async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
-    match verb {
-        Verb::Up(args) => verb::up::run(ctx, &args).await?,
-        Verb::Down { wipe } => verb::down::run(ctx, wipe).await?,
-        Verb::Ls => verb::ls::run(ctx).await?,
-        Verb::Status { watch, every } => verb::status::run(ctx, watch, every).await?,
-        Verb::Backup(args) => return verb::backup::run(ctx, args).await,
-        Verb::Project(verb) => verb::project::run(ctx, &verb)?,
-        Verb::Environment(args) => verb::environment::run(ctx, args).await?,
-        Verb::Deploy(args) => verb::environment::deploy(ctx, args).await?,
-        Verb::Console(args) => verb::console::run(ctx, &args).await?,
-        Verb::Lab(args) => return verb::lab::run(ctx, args).await,
-        Verb::Wipe { nodes, i_accept_data_loss } => {
-            verb::node::wipe(ctx, &nodes.0, i_accept_data_loss).await?
-        }
-        Verb::Explain { since, faults } => verb::explain::run_with_health(ctx, since, faults).await?,
-        Verb::Probe(verb) => verb::probe::run(ctx, &verb).await?,
-        Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
-        Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
-        Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,
-        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
-        Verb::FailoverTo { service: verb::failover::Service::Cache, to } => {
-            verb::failover::cache_to(ctx, to).await?
-        }
-        Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {
-            return verb::files::heal::heal(ctx).await;
-        }
-        Verb::Files { verb: verb::files::FilesVerb::Scrub, .. } => {
-            return verb::files::heal::scrub(ctx).await;
-        }
-        Verb::Files { node, verb } => verb::files::run(ctx, node, &verb).await?,
-        Verb::Site(verb) => return verb::site::run(ctx, verb).await,
-        Verb::UndoOperation { guard } => verb::undo::run(ctx, guard).await?,
-        Verb::Unit(args) => verb::unit::run(ctx, &args).await?,
-        Verb::Kill { node } => verb::node::kill(ctx, node).await?,
-        Verb::Start { node, no_wait, refill } => verb::node::start(ctx, node, no_wait, refill).await?,
-        Verb::Stop { node } => verb::node::stop(ctx, node).await?,
-        Verb::Pause { node } => verb::node::pause(ctx, node).await?,
-        Verb::Resume { node } => verb::node::resume(ctx, node).await?,
-        Verb::Cut { links } => verb::fault::cut(ctx, &links).await?,
-        Verb::Clock { nodes, by } => verb::fault::clock(ctx, &nodes.0, by).await?,
-        Verb::Slow { links, delay, jitter } => verb::fault::slow(ctx, &links, delay, jitter).await?,
-        Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
-        Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
-        Verb::Disk(verb) => verb::fault::disk(ctx, verb).await?,
-        Verb::Heal { id } => verb::fault::heal(ctx, id).await?,
-        Verb::PowerOff { target, before_answer } => verb::power::off(ctx, &target, before_answer).await?,
-        Verb::Bootstrap { node, i_accept_data_loss } => {
-            verb::bootstrap::run(ctx, node, i_accept_data_loss).await?
-        }
-        Verb::Logs { who, lines, follow } => verb::logs::run(ctx, who.as_deref(), lines, follow).await?,
-        Verb::Events { node, since: Some(Since::Position(position)), follow, .. } => {
-            verb::node_events::run(ctx, node, position, follow).await?
-        }
-        Verb::Events { node, since, lines, follow } => {
-            let since = since.and_then(Since::span);
-            verb::events::run(ctx, &verb::events::Wanted { node, since, lines, follow }).await?
-        }
-        Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
-        Verb::Risks(args) => return verb::risks::run(ctx, &args).await,
-        Verb::Doctor => return verb::doctor::run(ctx).await,
-        Verb::Env => verb::env::run(ctx)?,
-        Verb::Rotate(args) => verb::rotate::run(ctx, args).await?,
-        Verb::Hosts(args) => verb::hosts::run(ctx, args)?,
-        Verb::Attach(args) => verb::attach::run(ctx, &args).await?,
-        Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
-        Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
-        Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
-        Verb::DrillWith(args) => return verb::drill::run_with(ctx, args).await,
-        Verb::OwnTests(verb) => return verb::own_tests::run(ctx, verb).await,
-        Verb::Compare(args) => return verb::compare::run(ctx, args).await,
-        Verb::Load(verb) => return verb::load::run(ctx, &verb).await,
-        Verb::Bench { .. }
-        | Verb::Chaos { .. }
-        | Verb::Play(_)
-        | Verb::Test(_)
-        | Verb::Completion { .. }
-        | Verb::ManualPages { .. }
-        | Verb::Version
-        | Verb::Keep { .. }
-        | Verb::Supervise { .. } => {
-            unreachable!("done before the runtime was made")
-        }
-    }
-    Ok(ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

@@ -215,7 +215,7 @@ impl Reporter for Say {
         match news {
             News::Begun if live => show(format_args!("{} {text}", self.arrow())),
             News::Begun if self.progress == Progress::Json => tell(json("begun", text)),
-            News::Now { now, .. } if live => show(format_args!("\r\x1b[K{} {text}: {now}", self.arrow())),
+            News::Now { now, .. } if live => show(format_args!("{} {text}: {now}", self.arrow())),
             News::Now { now, figures: Some(figures) } if self.progress == Progress::Json => {
                 let mut line = json("running", &format!("{text}: {now}"));
                 line["figures"] = figures.clone();
@@ -230,7 +230,7 @@ impl Reporter for Say {
                         line["took_s"] = took.as_secs_f64().into();
                         tell(line);
                     }
-                    Progress::Tty if live => tell(format_args!("\r\x1b[K{mark} {text}  {}", span(took))),
+                    Progress::Tty if live => tell(format_args!("{mark} {text}  {}", span(took))),
                     Progress::Plain | Progress::Auto => tell(format_args!("{mark} {text}  {}", span(took))),
                     Progress::Tty | Progress::Quiet => {}
                 }

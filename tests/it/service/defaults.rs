@@ -70,10 +70,9 @@ fn a_sweep_sees_each_database_and_checks_in_the_servers_zone() {
     std::fs::write(cluster.home.join("order"), order).unwrap();
     let check = "SELECT 1 FROM DUAL WHERE NOW() < UTC_TIMESTAMP() + INTERVAL 7 HOUR OR EXISTS (SELECT 1 FROM app.notes)";
 
-    let swept = cluster
-        .shell(&format!("plait sweep --late-by 50ms --check '{check}' --command 'sh order'"))
-        .refused(1);
-    assert!(swept.out.contains("shop.orders") && !swept.out.contains("UTC_TIMESTAMP"), "{swept}");
+    let swept =
+        cluster.shell(&format!("plait sweep --late-by 50ms --check '{check}' --command 'sh order'")).ok();
+    assert!(swept.out.contains("shop.orders +1") && swept.out.contains("each check held"), "{swept}");
     cluster.down();
 }
 

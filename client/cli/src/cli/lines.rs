@@ -7,6 +7,8 @@ use crate::verb::lab;
 use clap::Command;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::status;
+use plait_control::real::Service;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use std::path::PathBuf;
@@ -33,7 +35,8 @@ pub(super) fn main() -> Result<ExitCode, ExitCode> {
     }
 
     if names_a_role {
-        let leader = complete(leader(lines.swap_remove(0).cli)).map_err(|fail| finish(say, Err(fail)))?;
+        let leader =
+            complete(leader(lines.swap_remove(0).cli, &words)).map_err(|fail| finish(say, Err(fail)))?;
         lines = parse(&words, &grammar, leader)?.0;
     }
     if lines.len() == 1 {
@@ -77,10 +80,20 @@ fn parse(words: &Words, grammar: &Command, leader: Slot) -> Result<(Vec<Line>, b
     Ok((meant.lines.into_iter().map(line).collect::<Result<_, ExitCode>>()?, meant.names_a_role))
 }
 
-async fn leader(cli: Cli) -> Res<Slot> {
+async fn leader(cli: Cli, words: &Words) -> Res<Slot> {
     let ctx = cli.global.ctx()?;
     talk::view(&ctx.place).await?;
-    status::leader(&ctx.place).await.ok_or_else(|| {
+
+    let role = typed::node::CACHE_ROLES.iter().find(|(role, _)| words.iter().any(|word| word == role));
+    if let Some((role, _)) = role
+        && Services::at(&ctx.place)?.real().contains(&Service::Cache)
+    {
+        let why = "the real Redis chooses its primary apart from the leader";
+        return Err(Fail::usage(format!("'{role}' names no node of this cluster"), why)
+            .next(format!("see the nodes, and name one of them: {}", ctx.command("status"))));
+    }
+
+    status::elected_leader(&ctx.control()).await?.ok_or_else(|| {
         Fail::state("no node leads now", "an election is under way, or no two nodes reach each other")
             .next(format!("see the nodes, and name one of them: {}", ctx.command("status")))
     })

@@ -153,6 +153,16 @@ fn typed_forms_become_strict_commands() {
         ("sql -qe leader n1", "sql -qe leader n1"),
         ("cache GET leader", "cache GET leader"),
         ("sql n3 leader-1.sql", "sql n3"),
+        ("kill primary", "kill n2"),
+        ("cut replica", "cut n1|n2,n3"),
+        ("heal all", "heal --all"),
+        ("cache SET a --node=n1", "cache SET a --node=n1"),
+        ("cache -n 1 --via leader GET all", "cache -n 1 --via n2 GET all"),
+        ("files cat --node n3 leader", "files --node n3 cat leader"),
+        ("lab grade 31 checkout.py --json", "lab grade 31 --json -- checkout.py"),
+        ("lab grade --junit a.xml 31", "lab grade --junit a.xml 31"),
+        ("lab run 31 node buy.js", "lab run 31 -- node buy.js"),
+        ("lab grade 31 -- sh -c true", "lab grade 31 -- sh -c true"),
     ] {
         let lines = read(line).expect(line).lines;
         assert_eq!(lines, meant.split("; ").map(words).collect::<Vec<_>>(), "{line}");
@@ -164,4 +174,28 @@ fn typed_forms_become_strict_commands() {
     for line in ["power-off n1 n7", "power-off n1,site", "sql SELECT 1", "sql n7"] {
         assert_eq!(read(line).expect_err(line).code, Code::Usage);
     }
+}
+
+#[test]
+fn each_service_takes_each_way_to_name_a_node() {
+    for (verb, rest, meant) in [
+        ("sql", "SELECT_1", "sql n2 --execute=SELECT_1"),
+        ("cache", "GET a", "cache n2 GET a"),
+        ("files", "cat a", "files --node n2 cat a"),
+    ] {
+        for form in ["", "--node ", "--node="] {
+            for node in ["n2", "leader", "primary"] {
+                let line = format!("{verb} {form}{node} {rest}");
+                let read = read(&line).expect(&line);
+                assert_eq!((read.lines, read.names_a_role), (vec![words(meant)], node != "n2"), "{line}");
+            }
+            for nodes in ["all", "followers", "n1,n2"] {
+                let line = format!("{verb} {form}{nodes} {rest}");
+                assert!(read(&line).expect_err(&line).why.contains("asks one node"), "{line}");
+            }
+        }
+        let line = format!("{verb} --node n7 {rest}");
+        assert_eq!(read(&line).expect_err(&line).what, "there is no node 'n7'");
+    }
+    assert_eq!(read("sql n7 SELECT_1").expect_err("no node").what, "there is no node 'n7'");
 }

@@ -3,9 +3,11 @@
 //! Invariant: a line that the strict grammar understands keeps its meaning. Words that are not recognised here stay as
 //! they are, so that the parser reports them.
 
+pub(super) mod node;
+
 use clap::Command;
 use plait_control::fail::{Fail, Res};
-use plait_control::slot::{Slot, listed, without_roles};
+use plait_control::slot::{Slot, listed};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -72,18 +74,24 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
     let Some((verb_at, command)) = verb(&words, grammar) else {
         return Ok(Meant { lines: vec![words], script: None, names_a_role: false });
     };
-    let (name, operands) = (command.get_name(), operands(&words, verb_at, &[grammar, command]));
+    let name = command.get_name();
     let restarts = words[verb_at] == "restart";
     words[verb_at] = name.into();
+
     let (mut names_a_role, mut script) = (false, None);
+    if matches!(name, "sql" | "cache" | "files") {
+        names_a_role = node::place(&mut words, verb_at, &[grammar, command], leader)?;
+    }
+
+    let operands = operands(&words, verb_at, &[grammar, command]);
     let has_nodes = match name {
         "kill" | "start" | "stop" | "pause" | "resume" | "power-off" => operands.len(),
-        "cut" | "slow" | "drop" | "throttle" | "clock" | "full-disk" | "slow-disk" | "sql" | "logs"
-        | "events" | "wait" => 1,
+        "cut" | "slow" | "drop" | "throttle" | "clock" | "full-disk" | "slow-disk" | "logs" | "events"
+        | "wait" => 1,
         _ => 0,
     };
     for at in operands.iter().take(has_nodes) {
-        if let Some(named) = words[*at].to_str().and_then(|word| without_roles(word, leader)) {
+        if let Some(named) = words[*at].to_str().and_then(|word| node::resolve(word, leader)) {
             (words[*at], names_a_role) = (named.into(), true);
         }
     }
@@ -115,6 +123,8 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
         ("lab", [lab]) if command.find_subcommand(lab).is_none() && is_lab(lab) => {
             words.insert(operands[0], "start".into());
         }
+        ("lab", [_, _, _, ..]) => separate_solution(&mut words, operands[0], grammar, command),
+        ("heal", [all]) if all == "all" => words[operands[0]] = "--all".into(),
         ("sql", [first, ..]) => {
             let nodes = usize::from(first.parse::<Slot>().is_ok());
             script = statements(&mut words, &operands[nodes..])?;
@@ -204,11 +214,35 @@ fn for_each_target(
     Ok(lines)
 }
 
+/// Moves the program of `lab grade 31 checkout.py` or `lab run 31 node buy.js` behind `--`.
+fn separate_solution(words: &mut Words, subcommand_at: usize, grammar: &Command, lab: &Command) {
+    let subcommand = lab.find_subcommand(&words[subcommand_at]);
+    let Some(subcommand) = subcommand.filter(|it| matches!(it.get_name(), "grade" | "run")) else { return };
+    let operands = operands(words, subcommand_at, &[grammar, lab, subcommand]);
+    if operands.len() < 2 || words.iter().any(|word| word == "--") {
+        return;
+    }
+
+    let program: Words = operands[1..].iter().map(|at| words[*at].clone()).collect();
+    for at in operands[1..].iter().rev() {
+        words.remove(*at);
+    }
+    words.push("--".into());
+    words.extend(program);
+}
+
 fn is_lab(word: &str) -> bool {
     word.starts_with(|c: char| c.is_ascii_digit())
         || word.contains('/')
         || plait_labs::find(word, None).is_ok()
         || plait_labs::assignment::named(word, None).is_ok()
+}
+
+/// True for a word such as `n7` or `node2`.
+fn is_like_node(word: &str) -> bool {
+    word.starts_with(['n', 'N'])
+        && word.ends_with(|c: char| c.is_ascii_digit())
+        && word.chars().all(char::is_alphanumeric)
 }
 
 /// Reads the operands of `sql` that follow its node: statements become the value of `-e`, and a file is returned.
@@ -219,6 +253,9 @@ fn statements(words: &mut Words, operands: &[usize]) -> Res<Option<PathBuf>> {
     let at = match operands {
         [] => return Ok(None),
         [at] => *at,
+        [node, _] if words[*node].to_str().is_some_and(is_like_node) => {
+            return words[*node].to_string_lossy().parse::<Slot>().map(|_| None);
+        }
         _ => {
             let why = "it takes a node, and then one file or one text between quotes";
             return Err(advised(Fail::usage("`plait sql` has too many words", why)));

@@ -1,6 +1,6 @@
 //! Owns the last line of the terminal, and shows a clock there when a command has been silent for two seconds.
 //!
-//! Invariant: the clock never overwrites the line of a step, and is erased before anything else is printed.
+//! Invariant: the clock never overwrites the line of a step, and both are erased before anything else is printed.
 
 use std::io::Write;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -33,6 +33,10 @@ fn without_clock() -> MutexGuard<'static, (Shows, Option<Instant>)> {
 /// Calls `print`, which leaves `after` on the last line.
 pub(super) fn print<T>(after: Shows, print: impl FnOnce() -> T) -> T {
     let mut line = without_clock();
+    if line.0 == Shows::Step {
+        let _ = write!(std::io::stderr(), "\r\x1b[K");
+    }
+
     let printed = print();
     *line = (after, Some(Instant::now()));
     printed

@@ -5,9 +5,12 @@
 use crate::cli::Ctx;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::ops::refusal;
+use plait_control::ops::{refusal, status};
 use plait_control::ports::local;
+use plait_control::real::Service;
+use plait_control::service::Services;
 use plait_control::slot::Slot;
+use plait_control::text::quoted;
 use plait_library::resp::{self, Answer, Connection};
 use plait_proto::doors;
 use serde_json::json;
@@ -57,16 +60,44 @@ fn parse(mut words: &[String]) -> Res<Request<'_>> {
     Ok(Request { command: words, ..request })
 }
 
+fn asks_for_role(command: &[String]) -> bool {
+    command.first().is_some_and(|name| ["ROLE", "INFO"].contains(&&*name.to_ascii_uppercase()))
+}
+
+/// True if the cache is Plait's, and has its primary on this node.
+async fn leads_own_cache(ctx: &Ctx, slot: Slot) -> Res<bool> {
+    let is_real = Services::at(&ctx.place)?.real().contains(&Service::Cache);
+    Ok(!is_real && status::leader(&ctx.place).await == Some(slot))
+}
+
 /// Like [`run`], but names the fault behind a node that does not serve.
 pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
     if words == ["--reset-login"] {
-        plait_control::service::Services::at(&ctx.place)?.cache.reset_login(&ctx.control()).await?;
+        Services::at(&ctx.place)?.cache.reset_login(&ctx.control()).await?;
         ctx.say.result("cache", json!({ "answer": "OK" }), || {
             "The user `default` has all rights and the configured password.".to_owned()
         });
         return Ok(());
     }
-    match (run(ctx, words), parse(words)?.node) {
+    let request = parse(words)?;
+    let outcome = run(ctx, words);
+    if let Some(slot) = request.node.filter(|_| !request.via) {
+        let command: Vec<String> = request.command.iter().map(|word| quoted(word)).collect();
+        let database = request.database.map_or_else(String::new, |number| format!("-n {number} "));
+        let at_primary = ctx.command(&format!("cache --via {slot} {database}{}", command.join(" ")));
+
+        match &outcome {
+            Err(fail) if fail.why.starts_with("READONLY") => {
+                return Err(fail.clone().next(format!("this asked {slot}'s own copy; ask the primary: {at_primary}")));
+            }
+            Ok(()) if asks_for_role(request.command) && leads_own_cache(ctx, slot).await? => ctx.say.note(&format!(
+                "{slot} has the primary, but this asked the port that reads its copy; ask the primary: {at_primary}"
+            )),
+            _ => {}
+        }
+    }
+
+    match (outcome, request.node) {
         (Err(fail), Some(slot)) if fail.code == Code::WrongState || fail.why.starts_with("MASTERDOWN") => {
             Err(refusal::explain(&ctx.control(), slot, fail, |other| format!("cache {other}")).await)
         }

@@ -6,6 +6,7 @@ use clap::Subcommand;
 use plait_control::fail::Res;
 use plait_control::faults;
 use plait_control::ops::fault::{self, Fault, Target};
+use plait_control::ops::{mend, unit, wait};
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::talk::{self, Done, NodeState};
@@ -121,6 +122,27 @@ pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {
                 )
             },
         );
-    shown(ctx, "heal", &done, left.collect());
+    let mut hint: String = left.collect();
+    if !hint.is_empty() {
+        hint += &format!("\n  to undo everything: {}", ctx.command("heal --all"));
+    }
+    shown(ctx, "heal", &done, hint);
+    Ok(())
+}
+
+/// Undoes every fault, and returns when the whole cluster serves.
+pub(crate) async fn heal_all(ctx: &Ctx) -> Res<()> {
+    let control = ctx.control();
+    let faults = talk::view(&ctx.place).await?.faults.into_iter().map(|fault| fault.id);
+    let faults: Vec<String> = faults.collect();
+    mend::everything(&control).await?;
+
+    wait::wait(&control, wait::What::Ready, None).await?;
+    unit::ready(&control, |_| true, |_| {}).await?;
+
+    let done = "No fault is active, and all nodes serve";
+    ctx.say.result("heal", json!({ "faults": faults, "done": done, "pending": [] }), || {
+        format!("{} {done}.", ctx.say.tick())
+    });
     Ok(())
 }

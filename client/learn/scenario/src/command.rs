@@ -157,6 +157,9 @@ impl Command {
             ("restart", operands) => Ok(nodes(verb, operands)?.into_iter().flat_map(restart).collect()),
             ("up", []) => Ok(Slot::ALL.map(Action::Start).to_vec()),
             ("heal", []) => Ok(vec![Action::Heal(None)]),
+            ("heal", ["--all" | "all"]) => {
+                Ok([Action::Heal(None)].into_iter().chain(Slot::ALL.map(Action::Start)).collect())
+            }
             ("heal", [id]) => Ok(vec![Action::Heal(Some((*id).to_owned()))]),
             ("failover", ["cache"]) => Ok(leader.others().take(1).map(Action::Failover).collect()),
             ("failover", ["cache", "--to", node]) => Ok(vec![Action::Failover(node.parse()?)]),

@@ -3,6 +3,7 @@
 //! Exit codes: 0 valid, 1 invalid, 2 wrong command line, 3 unknown, 70 a defect of the simulator; for `live` also 4
 //! timed out, 5 the machine lacks something.
 
+mod list;
 pub(crate) mod show;
 
 use crate::hunt::{self, Hunt};
@@ -197,7 +198,7 @@ enum Verb {
     },
     /// Check a history from any program. Exit code 0 valid, 1 invalid, 2 not a history, 3 unknown.
     Check(crate::check::Check),
-    /// List profiles, workloads, faults and bugs.
+    /// List profiles, workloads, faults, points, invariants and planted bugs.
     List,
     /// Run workloads and faults on real processes: a cluster that `plait up` started, or any MySQL servers.
     Live(Box<live::LiveArgs>),
@@ -262,7 +263,7 @@ pub fn main() -> ExitCode {
         Verb::Report { path, seed, what, model, out } => report_verb(path, seed, &what, model, out, json),
         Verb::Check(ask) => crate::check::check(&ask).map(ExitCode::from),
         Verb::List => {
-            show::list(json);
+            list::list(json);
             Ok(ExitCode::SUCCESS)
         }
         Verb::Play(args) => Ok(crate::play::play(&args, json)),

@@ -10,7 +10,7 @@ use crate::trace::{Usual, code};
 use plait_control::aim::{Change, Failure, Kind, Outcome, Request};
 use plait_control::text::counted;
 
-const UNIQUE_KEY: &str = "Give each order a unique key, and store it in the same transaction. Then a repeat meets that key, and changes nothing.";
+const UNIQUE_KEY: &str = "Give each order a unique key, and store it in the same transaction. A retry then fails with a duplicate-key error.";
 
 pub(crate) struct Reaction {
     pub sentence: String,

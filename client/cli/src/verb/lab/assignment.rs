@@ -20,6 +20,7 @@ use plait_sweep::{Finding, Options, Rubric, Rule, Swept, Transcript};
 use plait_wire::mysql::split;
 use serde_json::json;
 use std::io::{ErrorKind, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::sync::atomic::Ordering;
@@ -33,6 +34,10 @@ const TIME_LIMIT: Duration = Duration::from_secs(1200);
 /// The smallest timing scale of the private cluster. A busy machine must cause no failover of its own.
 const TIMING_SCALE_MIN: u32 = 3;
 
+/// The program that runs a solution, by the ending of its file.
+const INTERPRETERS: [(&str, &str); 6] =
+    [("py", "python3"), ("js", "node"), ("mjs", "node"), ("php", "php"), ("rb", "ruby"), ("sh", "bash")];
+
 const COMMON_RULES: &str = "A run may take 10 seconds; time that the grader holds it does not count. Runs may share nothing but \
     the database and the cache, as if they were on different machines. Without a fault, each must send the same kinds of write, \
     one SQL statement at a time, to the addresses in its environment.";
@@ -41,7 +46,7 @@ const COMMON_RULES: &str = "A run may take 10 seconds; time that the grader hold
 pub struct Program {
     /// A number, an id, or the folder of an assignment
     pub(super) lab: String,
-    /// The solution, in any language [default: python3 with the starter's file in this directory]
+    /// The solution: a command, or a file such as checkout.py [default: python3 with the starter's file in this directory]
     #[arg(last = true, value_name = "COMMAND")]
     command: Vec<String>,
 }
@@ -144,10 +149,32 @@ fn check_installed(program: &str) -> Res<()> {
         .next("install it, or correct its name"))
 }
 
+/// The words that start a program. A file that a shell would not run as it is named gets its interpreter, or `./`.
+fn start_words(program: &str) -> Vec<String> {
+    let path = Path::new(program);
+    let Some(file) = path.metadata().ok().filter(|file| file.is_file()) else {
+        return vec![program.to_owned()];
+    };
+
+    let is_executable = file.permissions().mode() & 0o111 != 0;
+    let has_directory = program.contains('/');
+    let is_on_path = !has_directory && check_installed(program).is_ok();
+    if is_on_path || is_executable && has_directory {
+        return vec![program.to_owned()];
+    }
+
+    let local = Path::new(".").join(path).display().to_string();
+    match INTERPRETERS.iter().find(|(ending, _)| path.extension().is_some_and(|own| own == *ending)) {
+        Some((_, interpreter)) => vec![(*interpreter).to_owned(), local],
+        None => vec![local],
+    }
+}
+
 pub(super) fn solution(assignment: &Assignment, args: &Program) -> Res<String> {
-    if let Some(program) = args.command.first() {
-        check_installed(program)?;
-        return Ok(Vec::from_iter(args.command.iter().map(|word| quoted(word))).join(" "));
+    if let Some((program, arguments)) = args.command.split_first() {
+        let start = start_words(program);
+        check_installed(&start[0])?;
+        return Ok(Vec::from_iter(start.iter().chain(arguments).map(|word| quoted(word))).join(" "));
     }
 
     let (file, lab) = (&assignment.task.starter, quoted(&args.lab));

@@ -1,7 +1,7 @@
 //! The undo of a fault that an operation or a trial makes.
 
 use super::fault::{self, Fault, Target};
-use super::{node, ready, real};
+use super::{node, ready, real, unit};
 use crate::cluster::{self, Cluster};
 use crate::context::Context;
 use crate::fail::Res;
@@ -9,7 +9,7 @@ use crate::operation::{Stored, Undo};
 use crate::service::Services;
 use crate::slot::Slot;
 use crate::supervise::plan;
-use crate::supervise::talk::{self, NodeState};
+use crate::supervise::talk::{self, Deed, NodeState};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -47,6 +47,22 @@ pub async fn all(ctx: &Context) -> Res<()> {
     real::revive(ctx).await.map(drop)
 }
 
+/// Like [`all`], but the site's units run again too. One that fails does not keep the others down.
+pub async fn everything(ctx: &Context) -> Res<()> {
+    all(ctx).await?;
+
+    let mut result = Ok(());
+    for view in talk::units(&ctx.place).await?.iter().filter(|view| view.planned) {
+        let deed = match view.state {
+            NodeState::Running => continue,
+            NodeState::Paused => Deed::Resume,
+            _ => Deed::Start,
+        };
+        result = result.and(unit::act(ctx, &view.name, deed).await.map(drop));
+    }
+    result
+}
+
 impl Mend {
     /// Call it before the fault is made.
     pub async fn before(ctx: &Context, fault: Fault) -> Res<Mend> {
@@ -62,7 +78,7 @@ impl Mend {
     pub async fn now(&self, ctx: &Context) -> Res<()> {
         match self.fault.target() {
             Some(Target::Node(slot)) => revive(ctx, slot).await,
-            Some(Target::Units(units)) => super::unit::revive(ctx, &units).await,
+            Some(Target::Units(units)) => unit::revive(ctx, &units).await,
             None if self.fault == Fault::PowerOff(None) => revive_all(ctx).await,
             None => {
                 let (all, text) = (talk::view(&ctx.place).await?.faults, self.fault.text());

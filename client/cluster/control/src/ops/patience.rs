@@ -20,6 +20,7 @@ const STANDSTILL_MAX: Duration = Duration::from_secs(120);
 const TELL_AFTER: Duration = Duration::from_secs(15);
 
 pub(super) struct Patience {
+    pub began: Instant,
     pub deadline: Instant,
     next_look: Instant,
     /// `None` once the user was told.
@@ -77,9 +78,10 @@ impl Progress {
 
 impl Patience {
     pub fn until(deadline: Instant) -> Patience {
-        let next_look = Instant::now() + LOOK_EVERY;
-        let tell_at = Some(Instant::now() + TELL_AFTER);
-        Patience { deadline, next_look, tell_at, progress: Default::default(), was_hopeless: false }
+        let began = Instant::now();
+        let next_look = began + LOOK_EVERY;
+        let tell_at = Some(began + TELL_AFTER);
+        Patience { began, deadline, next_look, tell_at, progress: Default::default(), was_hopeless: false }
     }
 
     /// How far a node had come with its data at the last look.

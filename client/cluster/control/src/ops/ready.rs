@@ -82,7 +82,9 @@ pub async fn majority(
         let new: Vec<String> = other.next.into_iter().filter(|step| !fail.next.contains(step)).collect();
         fail.next.extend(new);
     }
-    Err(if cluster.slots().len() > 1 {
+    let view = talk::view(&ctx.place).await?;
+    let is_partitioned = view.nodes.iter().any(|node| refusal::is_waiting_in_vain(ctx, &view, node.slot));
+    Err(if cluster.slots().len() > 1 && !is_partitioned {
         fail.next(format!("see which copies are sound: {}", ctx.command("bootstrap")))
     } else {
         fail
@@ -99,7 +101,9 @@ async fn ended_for_good(ctx: &Context, block: Block, patience: &mut Patience) ->
             view.nodes.iter().filter(|node| node.is_down()).map(|node| node.slot).collect();
         let mut open = 0;
         for slot in view.nodes.iter().map(|node| node.slot).filter(|slot| !ended.contains(slot)) {
-            open += usize::from(serves(block, slot).await.is_err());
+            if !refusal::is_waiting_in_vain(ctx, &view, slot) {
+                open += usize::from(serves(block, slot).await.is_err());
+            }
         }
         if open == 0 || ended.len() >= 2 || patience.is_over(ctx, &view).await? {
             step.into_iter().for_each(|step: crate::context::Step<'_>| step.done(""));
@@ -146,7 +150,6 @@ async fn wait_for(
     patience: &mut Patience,
     waiting: impl Fn(&str),
 ) -> Res<()> {
-    let began = Instant::now();
     loop {
         let why = match serves(block, slot).await {
             Ok(()) => return Ok(()),
@@ -165,10 +168,18 @@ async fn wait_for(
             }
             return Err(fail);
         }
+        if refusal::is_waiting_in_vain(ctx, &view, slot) {
+            // Scripts know this state by the exit code of a timeout.
+            let fail = Fail::timeout(
+                format!("{slot} can't become ready"),
+                "It runs, and serves when the fault has ended.",
+            );
+            return Err(refusal::name_obstacle(ctx, &view, slot, fail));
+        }
         if patience.is_over(ctx, &view).await? {
             let paused = if seen.state == NodeState::Paused { " (it is paused)" } else { "" };
             let fail = Fail::timeout(
-                format!("{slot} is not ready after {:.1} s{paused}", began.elapsed().as_secs_f64()),
+                format!("{slot} is not ready after {:.1} s{paused}", patience.began.elapsed().as_secs_f64()),
                 format!("it says: {why}\n{}", tail()),
             );
             return Err(refusal::name_obstacle(ctx, &view, slot, fail)

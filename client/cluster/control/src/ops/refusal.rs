@@ -15,7 +15,36 @@ pub async fn explain(ctx: &Context, slot: Slot, fail: Fail, other: impl Fn(Slot)
     let ask =
         slot.others().find(works).map(|node| format!("ask another node: {}", ctx.command(&other(node))));
     let next = ask.into_iter().chain([format!("end the fault: {}", ctx.command(&mend))]).collect();
-    Fail { why: format!("{found}\n{}", fail.why), next, ..fail }
+    Fail { why: joined(&found, &fail.why), next, ..fail }
+}
+
+/// The cause, and then the node's own words. If these only repeat that it is cut off, their error number is enough.
+fn joined(cause: &str, refusal: &str) -> String {
+    if !cause.contains("is cut off") || !refusal.contains("this node does not serve now") {
+        return format!("{cause}\n{refusal}");
+    }
+    match refusal.rfind("(error ") {
+        Some(at) => format!("{cause} {}", &refusal[at..]),
+        None => cause.to_owned(),
+    }
+}
+
+/// True if a fault keeps this node from serving.
+pub(super) fn is_hindered(view: &View, slot: Slot) -> bool {
+    cause(view, slot).is_some()
+}
+
+/// The faults that cut the link between two nodes, in either direction.
+fn cuts(view: &View, slot: Slot, other: Slot) -> impl Iterator<Item = &faults::Fault> {
+    let between = move |way: &faults::Way| [(slot, other), (other, slot)].contains(&(way.from, way.to));
+    view.faults.iter().filter(move |fault| fault.rule.cut && fault.ways.iter().any(between))
+}
+
+/// True if a wait for this node is in vain, because it is cut off from both others. A user who has given a timeout may
+/// heal that meanwhile.
+pub(super) fn is_waiting_in_vain(ctx: &Context, view: &View, slot: Slot) -> bool {
+    let is_cut_off = slot.others().all(|other| cuts(view, slot, other).next().is_some());
+    is_cut_off && view.nodes.len() > 1 && ctx.timeout.is_none()
 }
 
 /// Adds what keeps a started node from serving, and the command that ends it, if the supervisor knows. A node that
@@ -40,10 +69,7 @@ fn cause(view: &View, slot: Slot) -> Option<(String, String)> {
         }
         state => return Some((format!("{slot} is {}", state.word()), format!("start {slot}"))),
     }
-    let cuts = |other: Slot| {
-        let between = move |way: &faults::Way| [(slot, other), (other, slot)].contains(&(way.from, way.to));
-        view.faults.iter().filter(move |fault| fault.rule.cut && fault.ways.iter().any(between))
-    };
+    let cuts = |other: Slot| cuts(view, slot, other);
     let is_down = |other: Slot| view.node(other).state != NodeState::Running;
     if !slot.others().all(|other| is_down(other) || cuts(other).next().is_some()) {
         return None;

@@ -3,7 +3,7 @@
 //! The operation finishes within a deadline, regardless of the nodes' state. It shows which nodes are dead,
 //! paused or cut off. The judgement is that of [`crate::health`].
 
-use super::findings;
+use super::{findings, refusal};
 use crate::account::{self, Account};
 use crate::context::Context;
 use crate::fail::Res;
@@ -12,11 +12,14 @@ use crate::home::Place;
 use crate::process::Process;
 use crate::real::health::Report;
 use crate::slot::Slot;
+use crate::supervise::talk;
 use serde_json::{Value, json};
 use std::time::Duration;
 
 /// Timeout for the nodes' answers.
 const ASK_MAX: Duration = Duration::from_millis(700);
+/// Longest wait for an election, at a timing scale of 1.
+const ELECTION_MAX: Duration = Duration::from_secs(5);
 
 /// All data for one status report.
 pub struct Status {
@@ -114,4 +117,20 @@ impl Status {
 pub async fn leader(place: &Place) -> Option<Slot> {
     let accounts = account::all(place, ASK_MAX).await;
     accounts.iter().find(|a| a.leads() && a.serves()).map(|a| a.slot)
+}
+
+/// Like [`leader`], but it waits for an election, unless the faults have left no majority.
+pub async fn elected_leader(ctx: &Context) -> Res<Option<Slot>> {
+    let patience = ctx.patience(ELECTION_MAX * crate::cluster::timing_scale(&ctx.place, Slot::ALL[0]));
+    let look = async || {
+        let view = talk::view(&ctx.place).await?;
+        let is_hindered = |slot: Slot| view.nodes.len() > 1 && refusal::is_hindered(&view, slot);
+        let leader = leader(&ctx.place).await;
+
+        // A leader that was just cut off does not know that yet.
+        let has_majority = view.nodes.iter().any(|node| !is_hindered(node.slot));
+        let is_settled = !has_majority || leader.is_some_and(|slot| !is_hindered(slot));
+        Ok(if is_settled { Ok(leader) } else { Err(()) })
+    };
+    Ok(ctx.until(patience, look).await?.unwrap_or_default())
 }

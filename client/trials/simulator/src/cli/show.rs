@@ -3,11 +3,9 @@
 
 use plait_control::aim::plain;
 use plait_control::text::counted;
-use plait_world::plan::{Fault, FaultKind, PROFILES, Plan, Point};
+use plait_world::plan::{Fault, Plan};
 use plait_world::run::{Report, Verdict};
 use plait_world::world::story::{Level, Line};
-use plait_world::zoo::Bug;
-use serde_json::json;
 use std::collections::BTreeSet;
 
 /// The summary of a failed run has the faults that were active within this time before its first violation.
@@ -125,39 +123,4 @@ pub fn report(plan: &Plan, report: &Report, again: &str, level: Option<Level>, a
 /// The line of a story, with a node's event as a sentence.
 pub fn in_words(line: &Line) -> Line {
     Line { what: plait_report::stories::sentence(&line.who, &line.what), ..line.clone() }
-}
-
-pub fn list(as_json: bool) {
-    let bugs = Bug::all();
-    let invariants = Vec::from_iter(plait_world::invariant::NAMES.split(' '));
-    if as_json {
-        let bugs: Vec<_> =
-            bugs.iter().map(|b| json!({ "name": b.name(), "room": b.room(), "built": b.built() })).collect();
-        let value = json!({
-            "schema": "plait.chaos-list/1",
-            "profiles": PROFILES[..],
-            "workloads": plait_world::workload::names(),
-            "faults": FaultKind::NAMES,
-            "invariants": invariants,
-            "points": Point::NAMES,
-            "bugs": bugs,
-        });
-        return println!("{}", serde_json::to_string_pretty(&value).expect("JSON prints"));
-    }
-    println!("profiles   {}", PROFILES.join(", "));
-    println!("workloads  {}", plait_world::workload::names().join(", "));
-    let mut faults = Vec::new();
-    for word in FaultKind::NAMES.iter().map(|name| FaultKind::word(name)) {
-        if !faults.contains(&word) {
-            faults.push(word);
-        }
-    }
-    println!("faults     {}", faults.join(", "));
-    println!("points     {}", Point::NAMES.join(", "));
-    println!("invariants {}", invariants.join(", "));
-    println!("bugs");
-    for bug in bugs {
-        let built = if bug.built() { "" } else { "  (not in this build: --features zoo)" };
-        println!("  {:<24} {}{built}", bug.name(), bug.room());
-    }
 }
