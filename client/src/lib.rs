@@ -6,8 +6,8 @@
 
 pub use plait_library::resp;
 pub use plait_library::{
-    Admin, Client, DiskRule, Done, Error, Isolation, LinkRule, Outcome, Policy, Rows, Script, Session,
-    TestCluster, Value,
+    Admin, Client, DiskRule, Done, Error, Failure, Fault, Isolation, LinkRule, Node, Outcome, Policy, Rows,
+    Script, Session, TestCluster, Value,
 };
 
 #[cfg(feature = "program")]

@@ -15,9 +15,11 @@ mod crowd;
 mod disks;
 mod dumps;
 mod durability;
+mod examples;
 mod faults;
 mod files;
 mod first_hour;
+mod guesses;
 mod hostile;
 mod incidents;
 mod install;
@@ -64,3 +66,7 @@ mod upgrade;
 mod upgrade_home;
 mod wire;
 mod zones;
+
+// The examples for Rust import these from `plait_library`.
+extern crate self as plait_library;
+use examples::library::{Failure, Fault, Node, TestCluster};

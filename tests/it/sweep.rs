@@ -2,8 +2,6 @@
 
 mod aim;
 mod drivers;
-#[path = "../examples/rust/checkout.rs"]
-mod example;
 mod frameworks;
 mod limits;
 mod long;

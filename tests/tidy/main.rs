@@ -166,6 +166,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
     ),
     ("plait-parsers", &["plait-base", "plait-check", "plait-consensus", "plait-files", "plait-wire"]),
     ("plait-fuzz", &["plait-parsers"]),
+    ("chaos-example", &["plait-library"]),
     ("plait-check", &["plait-base"]),
     ("plait-load", &["plait-base", "plait-wire"]),
     (

@@ -18,6 +18,7 @@
 mod admin;
 mod client;
 mod error;
+mod fault;
 mod link;
 pub mod resp;
 mod script;
@@ -27,6 +28,7 @@ mod test_cluster;
 pub use admin::{Admin, DiskRule, LinkRule};
 pub use client::{Client, Policy, Session};
 pub use error::{Error, Outcome};
+pub use fault::{Failure, Fault, Node};
 pub use link::{Done, channel};
 pub use script::{Isolation, Rows, Script, Value};
 pub use shell::{Answer, Shell, Warning};

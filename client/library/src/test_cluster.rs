@@ -1,5 +1,6 @@
 //! A private cluster for one test.
 
+use crate::Fault;
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::io::{self, BufRead, BufReader};
@@ -12,9 +13,12 @@ const HOLD: &str = r"env -0 && printf '\0' && exec cat";
 /// A cluster of `plait run`. It ends and is removed when this value is dropped, or when the process ends in any way.
 ///
 /// ```no_run
-/// let cluster = plait_library::TestCluster::start()?;
+/// use plait_library::{Fault, Node, TestCluster};
+///
+/// let cluster = TestCluster::start()?;
 /// let url = cluster.variable("DATABASE_URL");
-/// assert!(cluster.plait().args(["aim", "answer-lost", "COMMIT"]).status()?.success());
+/// cluster.inject(Fault::Kill(Node::Leader))?;
+/// cluster.heal()?;
 /// # Ok::<(), std::io::Error>(())
 /// ```
 #[derive(Debug)]
@@ -70,6 +74,43 @@ impl TestCluster {
     /// The program `plait`, for this cluster.
     pub fn plait(&self) -> Command {
         self.command(&self.program)
+    }
+
+    /// Like `DATABASE_URL`, but for n1, n2 and n3 in place of the proxy.
+    pub fn node_urls(&self) -> Vec<String> {
+        let variable = |name: &str| self.variable(name).unwrap_or_default();
+        let proxy = format!("@{}/", variable("PLAIT_SQL"));
+        let url = |node: &str| variable("DATABASE_URL").replace(&proxy, &format!("@{node}/"));
+        variable("PLAIT_SQL_NODES").split(',').map(url).collect()
+    }
+
+    /// Makes a fault. It does not wait until the cluster has reacted.
+    pub fn inject(&self, fault: Fault<'_>) -> io::Result<()> {
+        self.run(&fault.arguments())
+    }
+
+    /// Fails unless the newest aimed fault has hit a request.
+    pub fn check_fired(&self) -> io::Result<()> {
+        self.run(&["aim", "fired"])
+    }
+
+    /// Waits until each service acknowledges writes, as it does again after a failover.
+    pub fn wait_available(&self) -> io::Result<()> {
+        self.run(&["wait", "--for", "available"])
+    }
+
+    /// Undoes all faults, and waits until all nodes serve.
+    pub fn heal(&self) -> io::Result<()> {
+        self.run(&["heal", "--all"])
+    }
+
+    /// Runs `plait`. If that fails, the error has its message.
+    fn run(&self, arguments: &[impl AsRef<OsStr>]) -> io::Result<()> {
+        let output = self.plait().arg("--quiet").args(arguments).output()?;
+        if output.status.success() {
+            return Ok(());
+        }
+        Err(io::Error::other(String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).trim()))
     }
 }
 

@@ -91,7 +91,12 @@ fn example_passes(dir: &str, command: &[&str], summary: &str) {
 #[test]
 #[ignore = "nightly"]
 fn the_example_for_pytest() {
-    example_passes("pytest", &["pytest", "-p", "no:cacheprovider"], "4 passed");
+    example_passes("pytest", &["pytest", "-p", "no:cacheprovider", "test_checkout.py"], "4 passed");
+}
+
+#[test]
+fn the_chaos_tests_for_pytest() {
+    example_passes("pytest", &["pytest", "-p", "no:cacheprovider", "test_chaos.py"], "3 passed");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, TxOpts};
-use plait_client::TestCluster;
+use plait_library::{Failure, Fault, TestCluster};
 
 const ATTEMPTS: usize = 3;
 const DUPLICATE_KEY: u16 = 1062;
@@ -31,18 +31,17 @@ async fn place(url: &str, order: &str, has_key: bool) -> bool {
 
 #[tokio::test]
 async fn a_key_makes_the_repeat_after_a_lost_answer_harmless() -> Result<(), Box<dyn std::error::Error>> {
-    // With `plait` on your PATH, this is `TestCluster::start()`.
-    let cluster = TestCluster::start_with(plait_tests::cluster::binary("plait"), &["--timing-scale", "4"])?;
+    let cluster = TestCluster::start()?;
     let url = cluster.variable("DATABASE_URL").expect("each cluster has one");
     let mut db = Conn::from_url(url).await?;
     db.query_drop("CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(80))").await?;
     db.query_drop("CREATE TABLE order_keys (name VARCHAR(80) PRIMARY KEY)").await?;
 
     for (order, has_key, times) in [("faulty", false, 2), ("repaired", true, 1)] {
-        assert!(cluster.plait().args(["aim", "answer-lost", "COMMIT"]).status()?.success());
+        cluster.inject(Fault::AimAtSql(Failure::AnswerLost, "COMMIT"))?;
         assert!(place(url, order, has_key).await);
 
-        assert!(cluster.plait().args(["aim", "fired"]).status()?.success());
+        cluster.check_fired()?;
         assert_eq!(db.exec_first("SELECT COUNT(*) FROM orders WHERE name = ?", (order,)).await?, Some(times));
     }
     Ok(())
