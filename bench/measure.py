@@ -277,9 +277,9 @@ def swept(label: str, tables: str, arguments: list[str]) -> Row:
 
 
 def sweep() -> Iterator[Row]:
-    """Sweeps README's checkout, and one job of Sidekiq with the defaults of both."""
+    """Sweeps the example checkout, and one job of Sidekiq with the defaults of both."""
     example = TOP / "tests/examples/shell"
-    yield swept("README's checkout", (example / "tables.sql").read_text(), ["--", str(example / "checkout.sh")])
+    yield swept("the example checkout", (example / "tables.sql").read_text(), ["--", str(example / "checkout.sh")])
 
     job = Path(os.environ["PLAIT_HOME"], "job.rb")
     job.write_text(SIDEKIQ_JOB)

@@ -4,7 +4,7 @@
 //! same order, possibly with other lines in between (`matching` compares them). A comment `<!-- varies: 702 1217 -->` in
 //! the section names the numbers that differ from run to run. A command must end with exit code 0, or with the one that its
 //! comment names, as in `# exit code 1`. Each command runs as printed, on the test's own ports. If the output shown before it suggests the
-//! command, the real output must suggest the very same one.
+//! command, the real output must suggest the very same one. A block that "Save it as `NAME`" follows is written to that file.
 
 mod matching;
 
@@ -35,6 +35,20 @@ struct Step {
 fn section<'a>(page: &'a str, heading: &str) -> &'a str {
     let (_, rest) = page.split_once(&format!("\n## {heading}\n")).expect("the page has this heading");
     rest.split("\n## ").next().expect("a section has a text")
+}
+
+/// The files that a section tells its reader to save, each with its name.
+fn saved_files(section: &str) -> Vec<(&str, &str)> {
+    let pieces: Vec<&str> = section.split("```").collect();
+    let mut files = Vec::new();
+    for pair in pieces.windows(2) {
+        if let Some(rest) = pair[1].trim_start().strip_prefix("Save it as `") {
+            let (name, _) = rest.split_once('`').expect("the name ends");
+            let (_, content) = pair[0].split_once('\n').expect("a block has lines");
+            files.push((name, content));
+        }
+    }
+    files
 }
 
 fn varying_numbers(section: &str) -> Vec<String> {
@@ -139,8 +153,15 @@ fn within_ports_from(base: u16, command: &str) -> String {
     command.replace("plait compare ", &format!("plait compare --port-base {base} "))
 }
 
+fn read(page: &str) -> String {
+    std::fs::read_to_string(root().join(page)).expect("the page is in the tree")
+}
+
 fn follow(test: &str, page: &str, heading: &str) {
-    let readme = std::fs::read_to_string(root().join(page)).expect("the page is in the tree");
+    follow_text(test, section(&read(page), heading));
+}
+
+fn follow_text(test: &str, section: &str) {
     // A lab takes the block after the cluster's.
     let (ports, mut cluster) = (Ports::take(2), Cluster::new(test));
     cluster.base = ports.base;
@@ -148,7 +169,10 @@ fn follow(test: &str, page: &str, heading: &str) {
         .expect("the examples can be linked");
     let mut shell = Shell::new(&cluster);
     let (mut shown, mut before): (Vec<String>, Vec<String>) = (Vec::new(), Vec::new());
-    let section = section(&readme, heading);
+    for (name, content) in saved_files(section) {
+        std::fs::write(cluster.home.join(name), content).expect("the file can be saved");
+    }
+
     let varying = varying_numbers(section);
     for step in steps(section) {
         let suggests = |lines: &[String]| lines.iter().any(|line| line.contains(&step.command));
@@ -195,8 +219,18 @@ fn the_path_of_a_cluster_that_survives() {
 }
 
 #[test]
+fn the_tutorial() {
+    follow_text("readme-tutorial", &read("docs/tutorial.md"));
+}
+
+#[test]
+fn a_load_survives_a_kill() {
+    follow("readme-load", "docs/guides/your-application.md", "A load");
+}
+
+#[test]
 fn a_failure_replays_from_its_seed() {
-    follow("readme-9", "README.md", "Replay a failure from its seed");
+    follow("readme-9", "docs/guides/simulator.md", "Replay a failure from its seed");
 }
 
 #[test]
@@ -207,19 +241,19 @@ fn a_scenario_is_explored() {
 #[test]
 fn the_path_of_a_sweep() {
     if plait_tests::need::program("mariadb") {
-        follow("readme-7", "README.md", "Find a bug in your checkout");
+        follow("readme-7", "docs/guides/sweep.md", "From a finding to its repair");
     }
 }
 
 #[test]
 #[ignore = "nightly"]
 fn the_path_of_a_comparison() {
-    follow("readme-8", "README.md", "Compare with the real Galera");
+    follow("readme-8", "docs/guides/real.md", "Compare with the real Galera");
 }
 
 #[test]
 fn the_path_of_a_learner() {
-    follow("readme-4", "README.md", "Learn it in a lab");
+    follow("readme-4", "docs/learn/labs.md", "A first lab");
 }
 
 #[test]
@@ -231,7 +265,7 @@ fn the_path_of_a_site() {
 
 #[test]
 fn the_path_of_an_application() {
-    follow("readme-2", "docs/guides/your-application.md", "Ask what happens to your application");
+    follow("readme-2", "docs/guides/your-application.md", "A drill");
 }
 
 #[test]
