@@ -5,7 +5,7 @@
 //! produce. Each test appends a script to the page. The script acts like a reader and returns what the page
 //! then shows.
 
-use plait_tests::cluster::run;
+use plait_tests::cluster::{binary, run};
 use plait_tests::need;
 use plait_tests::turn::{Company, Turn};
 use serde_json::{Value, json};
@@ -312,6 +312,51 @@ fn a_large_valid_run_can_be_searched() {
     assert!(seen["verdict"].as_str().unwrap().contains("✓Valid"), "{seen}");
     assert!(seen["tried"].as_str().unwrap().contains("2 faults"), "{seen}");
     assert_eq!(seen["outages"], 1);
+}
+
+#[test]
+fn outages_are_measured_if_the_data_has_none() {
+    let script = format!(
+        "{TOOLS} return {{ size: text('#outages .number'), rows: all('#outages tbody tr').map((row) => row.innerText) }};"
+    );
+    let mut data = invalid();
+    data["outages"] = json!([]);
+    let Some(seen) = look("outages", &plait_report::page(&data), &script) else { return };
+    assert_eq!(seen["rows"], json!(["3\tn2 is killed\t5020 ms\t5020 ms\t5050 ms\t5050 ms"]), "{seen}");
+
+    data["left_out"]["operations"] = 1.into();
+    let seen = look("unmeasured", &plait_report::page(&data), &script).expect("the browser was there");
+    assert_eq!(seen["size"], "not measured", "{seen}");
+}
+
+#[test]
+fn the_report_of_the_readme_shows_its_nodes_at_once_and_speaks_plainly() {
+    let file = std::env::temp_dir().join(format!("plait-report-{}-seed.html", std::process::id()));
+    let words = ["chaos", "report", "--seed", "27", "--bug", "ClockReadBefore", "--out"];
+    let ran = run(Command::new(binary("plait")).args(words).arg(&file), OPENED);
+    let page = std::fs::read_to_string(&file).unwrap_or_else(|why| panic!("{why}: {ran}"));
+    std::fs::remove_file(&file).expect("it is ours");
+
+    let script = r"
+        const texts = [...run.operations.flatMap((op) => [op.asked, op.got, op.error]), ...run.violations.map((v) => v.what)];
+        const inWindow = run.operations.filter((op) => op.until >= diagram.state.a && op.from <= diagram.state.b);
+        return {
+            debug: texts.filter((text) => /[A-Z][a-z]+([A-Z(]| \{)|undefined/.test(text)).slice(0, 5),
+            lookups: texts.some((text) => /^look up .+ in inode \d+$/.test(text)),
+            highest: Math.max(...all('#operations tbody th').map((cell) => parseInt(cell.textContent))),
+            empty_lanes: all('.lanes text.client').length - new Set(inWindow.map((op) => op.client)).size,
+            last_node: all('.lanes .world-line').at(-1).getBoundingClientRect().bottom,
+            band: Math.max(0, ...all('.diagram .fault.all rect').map((band) => band.getBBox().height)),
+            outages: run.outages.length, faults: run.faults.length,
+        };";
+    let Some(seen) = look("seed", &page, &format!("{TOOLS}{script}")) else { return };
+    let number = |name: &str| seen[name].as_f64().unwrap_or_else(|| panic!("{name} in {seen}"));
+    assert_eq!(seen["errors"], "", "{seen}");
+    assert_eq!((&seen["debug"], &seen["lookups"]), (&json!([]), &json!(true)), "{seen}");
+    assert!(number("highest") < 10_000.0, "{seen}");
+    assert!(number("empty_lanes") == 0.0 && number("last_node") < 720.0, "{seen}");
+    assert!(number("band") < 30.0, "a fault on all nodes colours only a strip: {seen}");
+    assert_eq!(seen["outages"], seen["faults"], "{seen}");
 }
 
 #[test]

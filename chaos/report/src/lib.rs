@@ -5,6 +5,7 @@
 mod comparison;
 mod directory;
 mod history;
+mod outages;
 mod page;
 pub mod stories;
 mod sweep;

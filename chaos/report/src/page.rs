@@ -34,8 +34,9 @@ const PARTS: [&str; 4] = ["messages", "operations", "events", "left_out"];
 
 const TEMPLATE: &str = include_str!("page/page.html");
 pub(crate) const STYLE: &str = include_str!("page/page.css");
-const SCRIPTS: [&str; 6] = [
+const SCRIPTS: [&str; 7] = [
     include_str!("page/glossary.js"),
+    include_str!("page/plain.js"),
     include_str!("page/data.js"),
     include_str!("page/diagram.js"),
     include_str!("page/found.js"),
@@ -224,8 +225,9 @@ fn chosen(data: &Value, entries: usize) -> BTreeSet<String> {
 fn fit(data: &Value, room: usize) -> String {
     let focus = Focus::of(data);
     let (names, mut messages) = messages(data, &focus);
+    let outages = crate::outages::measure(data);
     // Texts are shortened only if they need too much space.
-    let musts = CUTS.into_iter().map(|cut| Must::of(data, &names, cut));
+    let musts = CUTS.into_iter().map(|cut| Must::of(data, outages.as_ref(), &names, cut));
     let Some(must) = musts.into_iter().find(|must| must.bytes() + LEFT_OUT_BYTES <= room) else {
         // Even the mandatory data does not fit, which never happens in a real run. Omit all data and report the
         // omission on the page.
@@ -292,13 +294,16 @@ struct Must {
 }
 
 impl Must {
-    fn of(data: &Value, names: &[String], cut: (usize, usize)) -> Must {
+    fn of(data: &Value, outages: Option<&Value>, names: &[String], cut: (usize, usize)) -> Must {
         let mut clipped = 0;
         let mut rest = Map::new();
         for (name, value) in data.as_object().into_iter().flatten() {
             if !PARTS.contains(&name.as_str()) {
                 rest.insert(name.clone(), clip(value, cut, &mut clipped));
             }
+        }
+        if let Some(outages) = outages {
+            rest.insert("outages".to_owned(), clip(outages, cut, &mut clipped));
         }
         let chosen = chosen(data, cut.1);
         let members = list(data, "operations").iter().filter(|op| chosen.contains(&op["id"].to_string()));

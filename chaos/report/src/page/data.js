@@ -25,19 +25,25 @@ const many = (n, one, more = `${one}s`) => `${n.toLocaleString("en")} ${n === 1 
 const seconds = (ms, digits = 3) => `${(ms / 1000).toFixed(digits)} s`;
 const took = (ms) => (ms >= 10000 ? seconds(ms, 1) : `${Number(ms.toPrecision(3))} ms`);
 
+// The simulator gives the operations of each history a range of ids of this size.
+const HISTORY_IDS = 10_000_000;
+
 function readRun(raw) {
   const data = raw && typeof raw === "object" && !Array.isArray(raw) ? raw : {};
+  const isSimulated = data.source === "simulated";
+  const said = (value) => (isSimulated ? plain(word(value)) : word(value));
   const operations = records(data.operations).map((o, place) => ({
     id: o.id ?? `?${place}`,
+    number: isSimulated && number(o.id) !== null ? String(o.id % HISTORY_IDS) : word(o.id ?? `?${place}`),
     client: word(o.client ?? o.process) || "?",
     process: word(o.process),
     isChecker: o.is_checker === true,
     node: word(o.node),
     workload: word(o.workload),
     f: word(o.f),
-    asked: word(o.asked),
-    got: word(o.got),
-    error: word(o.error),
+    asked: said(o.asked),
+    got: said(o.got),
+    error: said(o.error),
     outcome: ["ok", "fail"].includes(o.outcome) ? o.outcome : "info",
     from: number(o.from_ms) ?? 0,
     to: number(o.to_ms),
@@ -54,7 +60,7 @@ function readRun(raw) {
     to: number(f.to_ms),
   }));
   faults.sort((a, b) => a.from - b.from);
-  const events = records(data.events).map((e) => ({ node: word(e.node), at: number(e.at_ms) ?? 0, what: word(e.what), say: word(e.say) || word(e.what) }));
+  const events = records(data.events).map((e) => ({ node: word(e.node), at: number(e.at_ms) ?? 0, what: word(e.what), say: said(e.say) || said(e.what) }));
   events.sort((a, b) => a.at - b.at);
   const names = list(data.messages?.names).map(word);
   const messages = list(data.messages?.rows).map(([from, to, kind, at, span, lost, of]) => ({
@@ -67,7 +73,7 @@ function readRun(raw) {
     of: list(of),
   }));
   messages.sort((a, b) => a.at - b.at);
-  const violations = records(data.violations).map((v) => ({ invariant: word(v.invariant), at: number(v.at_ms), what: word(v.what), operations: records(v.operations) }));
+  const violations = records(data.violations).map((v) => ({ invariant: word(v.invariant), at: number(v.at_ms), what: said(v.what), operations: records(v.operations) }));
 
   let from = number(data.from_ms) ?? Infinity, to = number(data.to_ms) ?? -Infinity;
   const see = (t) => {

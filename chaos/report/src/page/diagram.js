@@ -7,23 +7,32 @@ const MARKS_MAX = 3000;
 // More arrows than that are a grey area that says nothing.
 const ARROWS_MAX = 2500;
 const LIT_ARROWS_MAX = 1500;
-const TOP = 44, BOTTOM = 8, NODE_HEIGHT = 96, NODE_LINE = 56, GAP = 10;
+const TOP = 44, BOTTOM = 8, NODE_HEIGHT = 90, NODE_LINE = 52, GAP = 10;
 const FADE_PX = 30, WIDTH_MIN_PX = 2.5, LABEL_PX = 12;
 
 function makeDiagram(run, box, onChange) {
   const state = {
     a: run.from, b: run.to, anomaly: null, light: null, cursor: null, hidden: new Set(), width: 0,
   };
+  let grip = null;
   const canvas = el("canvas", { "aria-hidden": "true" });
   const picture = draw("svg", { role: "img", "aria-label": "Space-time diagram of the run" });
   box.append(canvas, picture);
 
-  // Lanes.
-  const clientHeight = run.clients.length <= 16 ? 24 : run.clients.length <= 40 ? 16 : 9;
-  const clientY = new Map(run.clients.map((c, i) => [c, TOP + i * clientHeight]));
-  const nodesTop = TOP + run.clients.length * clientHeight + GAP;
-  const nodeY = new Map(run.nodes.map((n, i) => [n, nodesTop + i * NODE_HEIGHT]));
-  const height = nodesTop + run.nodes.length * NODE_HEIGHT + BOTTOM;
+  // Lanes. Only a client with an operation in the window has one. While the diagram is dragged, no lane goes away.
+  let clients = [], clientHeight, clientY, nodesTop, nodeY, height;
+  function arrangeLanes() {
+    const busy = new Set(run.operations.filter((op) => isIn(op.from, op.until)).map((op) => op.client));
+    if (grip) clients.forEach((client) => busy.add(client));
+    clients = run.clients.filter((client) => busy.has(client));
+
+    clientHeight = clients.length <= 6 ? 24 : clients.length <= 40 ? 16 : 9;
+    clientY = new Map(clients.map((c, i) => [c, TOP + i * clientHeight]));
+    nodesTop = TOP + clients.length * clientHeight + GAP;
+    nodeY = new Map(run.nodes.map((n, i) => [n, nodesTop + i * NODE_HEIGHT]));
+    height = nodesTop + run.nodes.length * NODE_HEIGHT + BOTTOM;
+  }
+
   const gutter = () => (state.width < 560 ? 62 : 84);
   const plotWidth = () => Math.max(50, state.width - gutter() - 6);
   const x = (t) => gutter() + ((t - state.a) / (state.b - state.a)) * plotWidth();
@@ -79,6 +88,7 @@ function makeDiagram(run, box, onChange) {
 
   function paint() {
     state.width = Math.floor(box.clientWidth) || 900;
+    arrangeLanes();
     const marks = layout();
     const onCanvas = marks.bars.length + marks.arrows.length + marks.ticks.length > MARKS_MAX;
     const isElement = (mark) => !onCanvas || mark.lit || mark.name;
@@ -106,7 +116,7 @@ function makeDiagram(run, box, onChange) {
     const g = draw("g", { class: "lanes" });
     const label = (text, y, cls) => g.append(draw("text", { x: gutter() - 8, y, "text-anchor": "end", class: cls }, text));
     const step = clientHeight < 12 ? Math.ceil(12 / clientHeight) : 1;
-    run.clients.forEach((c, i) => {
+    clients.forEach((c, i) => {
       const y = clientY.get(c);
       if (i % 2 === 0) g.append(draw("rect", { x: gutter(), y, width: plotWidth() + 6, height: clientHeight, class: "stripe" }));
       if (i % step === 0) label(state.width < 560 ? c : run.checkers.has(c) ? "checker" : `client ${c}`, y + clientHeight / 2 + 4, "client");
@@ -147,7 +157,8 @@ function makeDiagram(run, box, onChange) {
       const lit = state.light?.faults.has(f) ? " lit" : "";
       const [left, width] = seen(f.from, f.until);
       const known = f.nodes.filter((n) => nodeY.has(n));
-      const on = known.length ? known.map((n) => [n, nodeY.get(n), NODE_HEIGHT, 3, 13]) : [["", 20, height - 20 - BOTTOM, 1, 13]];
+      // A fault on all nodes has a strip above the lanes, so that it does not colour them all.
+      const on = known.length ? known.map((n) => [n, nodeY.get(n), NODE_HEIGHT, 3, 13]) : [["", 20, lit ? height - 20 - BOTTOM : TOP - 22, 1, 15]];
       on.forEach(([lane, y, h, count, first]) => {
         const band = draw("g", { class: `fault${lit}${known.length ? "" : " all"}`, "data-fault": f.id });
         band.append(draw("rect", { x: left, y: y + 1, width: Math.max(width, 2), height: h - 2 }));
@@ -275,7 +286,7 @@ function makeDiagram(run, box, onChange) {
     if (!c || c.at < state.a || c.at > state.b) return g;
     const px = x(c.at);
     g.append(draw("line", { x1: px, x2: px, y1: 20, y2: height - BOTTOM }));
-    const y = c.op ? clientY.get(c.op.client) + clientHeight / 2 : c.event && nodeY.has(c.event.node) ? nodeY.get(c.event.node) + NODE_LINE : null;
+    const y = c.op && clientY.has(c.op.client) ? clientY.get(c.op.client) + clientHeight / 2 : c.event && nodeY.has(c.event.node) ? nodeY.get(c.event.node) + NODE_LINE : null;
     if (y !== null) g.append(draw("circle", { cx: px, cy: y, r: 6 }));
     return g;
   }
@@ -311,7 +322,6 @@ function makeDiagram(run, box, onChange) {
     const r = picture.getBoundingClientRect();
     return { x: e.clientX - r.left, y: e.clientY - r.top };
   };
-  let grip = null;
   picture.addEventListener("pointerdown", (e) => {
     if (e.button !== 0) return;
     grip = { x: e.clientX, a: state.a, b: state.b, moved: false };
@@ -329,6 +339,7 @@ function makeDiagram(run, box, onChange) {
   picture.addEventListener("pointerup", (e) => {
     const still = grip && !grip.moved;
     grip = null;
+    repaint();
     if (still) diagram.onPick?.(at(place(e)));
   });
   picture.addEventListener("pointercancel", () => (grip = null));
@@ -338,7 +349,7 @@ function makeDiagram(run, box, onChange) {
   function at({ x: px, y: py }) {
     if (px < gutter()) return null;
     const t = timeAt(px), reach = ((state.b - state.a) / plotWidth()) * 4;
-    const lane = run.clients[Math.floor((py - TOP) / clientHeight)];
+    const lane = clients[Math.floor((py - TOP) / clientHeight)];
     if (py >= TOP && lane !== undefined && py < nodesTop - GAP) {
       const near = (o) => Math.max(o.from - t, t - Math.max(o.until, o.outcome === "info" ? o.from + reach * 7 : 0), 0);
       const hits = run.operations.filter((o) => o.client === lane && near(o) <= reach);
@@ -346,11 +357,14 @@ function makeDiagram(run, box, onChange) {
       return hits.length ? { op: hits[0] } : null;
     }
     const node = run.nodes[Math.floor((py - nodesTop) / NODE_HEIGHT)];
+    const faultsOn = (isOn) => run.faults.filter((f) => isOn(f.nodes) && f.from <= t + reach && f.until >= t - reach);
+    const everywhere = faultsOn((nodes) => !nodes.length);
+    if (py < TOP && everywhere.length) return { faults: everywhere };
     if (py < nodesTop || node === undefined) return null;
     const inLane = py - nodeY.get(node);
     const event = run.events.filter((e) => e.node === node && Math.abs(e.at - t) <= reach).sort((p, q) => Math.abs(p.at - t) - Math.abs(q.at - t))[0];
     if (event && Math.abs(inLane - NODE_LINE) < 14) return { event };
-    const faults = run.faults.filter((f) => (!f.nodes.length || f.nodes.includes(node)) && f.from <= t + reach && f.until >= t - reach);
+    const faults = faultsOn((nodes) => !nodes.length || nodes.includes(node));
     return faults.length ? { faults } : null;
   }
   const tip = byId("tip");
@@ -373,7 +387,7 @@ function makeDiagram(run, box, onChange) {
 }
 
 const describe = (op) => [
-  `client ${op.client}${op.node ? ` on ${op.node}` : ""}, ${{ ok: "acknowledged", fail: "refused", info: "outcome unknown" }[op.outcome]}${op.workload ? `, ${op.workload}` : ""} (operation ${op.id})`,
+  `client ${op.client}${op.node ? ` on ${op.node}` : ""}, ${{ ok: "acknowledged", fail: "refused", info: "outcome unknown" }[op.outcome]}${op.workload ? `, ${op.workload}` : ""} (operation ${op.number})`,
   `${seconds(op.from)}${op.to === null ? ", never answered" : `, took ${took(op.to - op.from)}`}`,
   op.asked && `asked  ${short(op.asked)}`, op.got && `got  ${short(op.got)}`, op.error && `error  ${short(op.error)}`,
 ].filter(Boolean).join("\n");

@@ -3,7 +3,7 @@
 const ROWS_MAX = 500;
 
 // `columns` are [head, class, cell]; rows are made only when their page is shown.
-function makeTable({ id, title, rows, columns, note, choices, open = true, text, onRow }) {
+function makeTable({ id, title, rows, columns, note, choices, open = true, size = rows.length.toLocaleString("en"), text, onRow }) {
   const body = el("tbody"), count = el("p", { class: "count", role: "status" });
   let page = 0, needle = "", choice = choices ? choices.findIndex((c) => c.first) : -1;
   if (choices && choice < 0) choice = 0;
@@ -43,7 +43,7 @@ function makeTable({ id, title, rows, columns, note, choices, open = true, text,
   }
   tools.append(count, pager);
   const details = el("details", { id, open: open && rows.length > 0 },
-    el("summary", {}, el("h2", {}, title), el("span", { class: "number" }, rows.length.toLocaleString("en"))),
+    el("summary", {}, el("h2", {}, title), el("span", { class: "number" }, size)),
     note ? el("p", { class: "note" }, note) : null);
   let made = false;
   const make = () => {
@@ -72,9 +72,9 @@ function makeTables(run, box, diagram, found, pick) {
   const operations = makeTable({
     id: "operations", title: "Operations", rows: run.operations,
     choices: has ? [{ name: "of the anomaly", first: true, keep: (o) => found.nameOf(o) }, { name: "all", keep: () => true }] : null,
-    text: (o) => `${o.id} client ${o.client} ${o.node} ${o.workload} ${o.f} ${OUTCOMES[o.outcome]} ${o.asked} ${o.got} ${o.error}`,
+    text: (o) => `${o.number} client ${o.client} ${o.node} ${o.workload} ${o.f} ${OUTCOMES[o.outcome]} ${o.asked} ${o.got} ${o.error}`,
     columns: [
-      ["Number", "n", (o) => [String(o.id), found.nameOf(o) ? el("b", { class: "tag" }, found.nameOf(o)) : ""]],
+      ["Number", "n", (o) => [o.number, found.nameOf(o) ? el("b", { class: "tag" }, found.nameOf(o)) : ""]],
       ["Begin", "n", (o) => when(o, o.from, o.to ?? o.from, (m) => m.op === o)],
       ["Took", "n", (o) => (o.to === null ? "no answer" : took(o.to - o.from))],
       ["Client", "n", (o) => o.client],
@@ -101,7 +101,7 @@ function makeTables(run, box, diagram, found, pick) {
   const nodes = [...new Set(run.outages.flatMap((o) => Object.keys(o.nodes)))];
   const fault = (o) => run.faults.find((f) => f.id === o.fault);
   const outages = makeTable({
-    id: "outages", title: "Outages", rows: run.outages,
+    id: "outages", title: "Outages", rows: run.outages, size: run.faults.length && !run.outages.length ? "not measured" : undefined,
     note: "For each fault, the longest time without an acknowledged operation: anywhere, and on each node.",
     text: (o) => `${o.what} ${fault(o)?.say ?? ""}`,
     columns: [
