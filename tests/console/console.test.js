@@ -36,6 +36,24 @@ const send = (url, headers = {}, body = undefined) => new Promise((done, fail) =
     .on("error", fail).end(body);
 });
 
+test("a new cluster shows no refusal, and of its faults only Kill and Cut", async () => {
+  await page.waitForSelector("#ribbons .write");
+  assert.equal(await page.locator("#ribbons .refused, #refused li").count(), 0);
+  for (const text of await page.locator("#ribbons .write").allTextContents()) assert.match(text, /^n[123]$/, "no block looks like an id");
+
+  const buttons = () => page.locator("#banner button:visible, #cluster button:visible").allTextContents();
+  const folded = ["Start a load", "More faults", "Heal everything", "Kill", "Cut", "Kill", "Cut", "Kill", "Cut"];
+  assert.deepEqual(await buttons(), folded);
+  await assertReadable(page, "fresh");
+
+  await press("More faults");
+  assert.equal(await page.getAttribute("#more-faults", "aria-expanded"), "true");
+  assert.equal((await buttons()).length, 4 + 3 * 8 + 3 * 3);
+  await assertReadable(page, "unfolded");
+  await press("More faults");
+  assert.deepEqual(await buttons(), folded);
+});
+
 test("data and actions need the token, this host and this origin", async () => {
   const kill = JSON.stringify({ button: "kill n1" });
   const bare = (name) => cluster.route(name).split("?")[0];
@@ -96,6 +114,48 @@ test("a click kills the leader, the page shows the new one, and the slider goes 
   await shows("#sentence", "can't read or write");
   await assertReadable(page, "no-majority");
   await mended();
+});
+
+test("each card shows the newest ids of its node, and keeps them when the node is cut off", async () => {
+  const idsAre = (wanted) => eventually(async () => assert.deepEqual(await page.locator(".node .ids").allTextContents(), wanted));
+  await idsAre(Array(3).fill("none seen yet"));
+
+  await cluster.json("sql", "n1", "-e", "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY); INSERT INTO orders VALUES (), (), (), ()");
+  await cluster.json("sql", "n2", "-e", "INSERT INTO orders VALUES ()");
+  await idsAre(["4, 7, 10 in orders", "11 in orders", "none new in orders"]);
+  await assertReadable(page, "ids");
+
+  await cluster.json("sql", "-e", "CREATE DATABASE other; CREATE TABLE other.`a``b` (n BIGINT PRIMARY KEY); INSERT INTO other.`a``b` VALUES (9007199254740993)");
+  await idsAre(Array(3).fill("9007199254740993 in other.a`b"));
+  await cluster.json("sql", "-e", "DROP DATABASE other");
+  await idsAre(Array(3).fill("none seen yet"));
+
+  await cluster.json("sql", "-e", "DROP TABLE orders; CREATE TABLE plain (id INT PRIMARY KEY); INSERT INTO plain VALUES (1)");
+  await idsAre(Array(3).fill("1 in plain"));
+  await press("Cut n3");
+  await page.waitForSelector("#node-n3.out");
+  await eventually(() => cluster.json("sql", "n1", "-e", "REPLACE INTO plain VALUES (2)"));
+  await idsAre(["1, 2 in plain", "1, 2 in plain", "1 in plain"]);
+});
+
+test("under a fault the node that is out stands out, and the ribbons and both charts are in sight on a laptop", async () => {
+  const size = page.viewportSize();
+  await page.setViewportSize({ width: 1280, height: 720 });
+  await page.evaluate(() => scrollTo(0, 0));
+  await shows("#sentence", "n3 is cut off");
+  const [ribbons, bar] = await Promise.all(["#ribbons", "#command"].map((part) => page.locator(part).evaluate((it) => it.getBoundingClientRect().toJSON())));
+  assert.ok(ribbons.bottom <= bar.top, `the ribbons end at ${ribbons.bottom}, and the bar begins at ${bar.top}`);
+  assert.deepEqual(await page.locator("#charts .chart-name").allTextContents(), ["Writes a second", "Time of a commit"]);
+
+  const channels = (selector, property) => page.locator(selector).evaluate((it, name) => getComputedStyle(it)[name].match(/\d+/g).map(Number), property);
+  const isWarm = ([red, , blue]) => red > 2 * blue;
+  assert.ok(isWarm(await channels("#node-n3", "borderTopColor")));
+  for (const name of ["n1", "n2", "n3"]) assert.ok(!isWarm(await channels(`#node-${name} h3`, "color")), `${name} has no colour of warning`);
+
+  await assertReadable(page, "cut");
+  await page.setViewportSize(size);
+  await mended();
+  await cluster.json("sql", "-e", "DROP TABLE plain");
 });
 
 test("four clicks make a conflict, and the log shows the refused write with its reason", async () => {
@@ -186,6 +246,8 @@ test("the keyboard alone pauses a node, resumes it, picks a write and goes back 
       await typed.keyboard.press("Tab");
     }
   };
+  await tabTo("#more-faults");
+  await typed.keyboard.press("Enter");
   await tabTo('[data-button="pause n3"]');
   await shows("#command-text", "plait pause n3", typed);
   await typed.keyboard.press("Enter");
@@ -213,7 +275,7 @@ test("a recording from the command line plays without a cluster", async () => {
   await press("Play", player);
   await eventually(async () => assert.notEqual(await player.textContent("#moment"), first));
   await shows("#sentence", "n3 is cut off", player);
-  assert.equal(await player.locator("[data-button]:visible").count(), 0);
+  assert.equal(await player.locator("[data-button]:visible, #more-faults:visible").count(), 0);
   assert.deepEqual(player.troubles, []);
   await player.close();
 });

@@ -69,6 +69,15 @@ async function assertInView(step) {
   await page.setViewportSize(before);
 }
 
+// On a laptop, a step uses the height of the screen, and its logs end on it.
+async function assertFillsScreen(step) {
+  const before = page.viewportSize();
+  await page.setViewportSize({ width: 1280, height: 720 });
+  const [stage, logs] = await Promise.all(["#stage", "#logs"].map((part) => page.locator(part).evaluate((it) => it.getBoundingClientRect().bottom + scrollY)));
+  assert.ok(stage > 480 && logs <= 720, `step ${step} ends at ${stage}, and its logs at ${logs}`);
+  await page.setViewportSize(before);
+}
+
 for (const host of HOSTS) {
   const colorScheme = host === "site" ? "light" : "dark";
   test(`each claim of the tour holds at its step (${host})`, async () => {
@@ -76,6 +85,7 @@ for (const host of HOSTS) {
     await walkTour(page, async (step) => {
       await assertReadable(page, `tour-${String(step).padStart(2, "0")}-${colorScheme}`);
       await assertInView(step);
+      await assertFillsScreen(step);
     });
 
     await page.keyboard.press("Enter");
@@ -95,6 +105,22 @@ testOfSite("the tour runs in Firefox", async () => {
   } finally {
     await firefox.close();
   }
+});
+
+test("a new run draws each node once, folds its start-up, and shows the ids that a node gives", async () => {
+  await visit("#seed=0");
+  await done(press("Stop time"));
+  const seen = await page.locator("main").innerText();
+  assert.doesNotMatch(seen, /definition|protocol \d|Pause/);
+  assert.equal(seen.match(/leader/g).length, (await textOf("#logs-legend")).match(/leader/g).length + 1);
+  assert.equal(seen.match(/commit index/g).length, 3);
+  await shows("#entries .start-up", /^Entries \d+ to \d+: the nodes tell each other their versions/);
+  await assertReadable(page, "play-new");
+
+  const inserts = ["n1", "n1", "n2"].map((node, at) => [2.5 + at / 2, `sql ${node} -e 'INSERT INTO t VALUES ()'`]);
+  await visit(linkTo({ run: runOf({}, [2, "sql -e 'CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)'"], ...inserts), at: 4e9 }));
+  assert.deepEqual(await page.locator(".node .ids").allTextContents(), ["1, 4 in t", "5 in t", "none seen yet"]);
+  assert.equal(await page.locator("#ribbons .refused").count(), 0);
 });
 
 test("a learner can leave a step of the tour, return to it, go back, and reload", async () => {
@@ -136,7 +162,7 @@ test("the keys lead through an election, by its messages and by its events", asy
     assert.deepEqual([await textOf("#message h2"), await textOf("#node-n2 .role")], [title, role]);
     assert.ok(await page.locator(".link.n2-n3").getByLabel(title, { exact: true }).isVisible(), title);
   }
-  await shows("#log-n3 .ballot", "term 2, vote: n2");
+  await shows("#node-n3 .ballot", "term 2, vote: n2");
   await assertReadable(page, "play-election");
 
   for (const fault of ["kill n1", "cut n1"]) {
@@ -209,6 +235,7 @@ test("a link replays to the same state on each host, and a branch leaves the old
   }
   await done(page.locator("#slider").fill("12000000000"));
   await shows("#node-n3 .role", "follower");
+  await press("More faults");
   await done(press("Pause n2"));
   assert.doesNotMatch(await textOf("#actions"), /kill n3/);
   await copiedLink();
@@ -288,10 +315,10 @@ test("a challenge is won with faults, and its plan breaks the same promise in th
   await visit("#challenge=AckBeforeSync");
   await press("Write on n1");
   // The time runs on, so the index is 7 only for a moment.
-  await shows("#log-n1", /commit index ([7-9]|\d\d)/);
+  await shows("#node-n1", /commit index ([7-9]|\d\d)/);
   await assertReadable(page, "play-challenge");
   assert.ok(await page.isHidden("#finding"));
-  for (const name of ["Slow disk n2", "Slow disk n3", "Write on n1"]) await press(name);
+  for (const name of ["More faults", "Slow disk n2", "Slow disk n3", "Write on n1"]) await press(name);
   await shows("#finding", "only after its disk has synced it");
   await shows("#finding mark", "Bug::AckBeforeSync");
   await assertReadable(page, "play-found");

@@ -92,6 +92,7 @@ test("a route stays text, viewers share a sample, and neither a sample nor a rec
 test("buttons kill and pause units, and bring them back", async () => {
   await press("Kill lb1");
   await shows("#command-text", "plait kill lb1");
+  await press("More faults");
   await press("Pause n3/php");
   await shows("#command-text", "plait pause n3/php");
   await press("Kill cdn2");
@@ -101,7 +102,7 @@ test("buttons kill and pause units, and bring them back", async () => {
   await shows(unit("cdn2"), "✓ healthy");
   await shows("#site-sentence", "The site serves, without lb1");
   await press("Heal everything");
-  await shows("#command-text", /plait start lb1.*plait resume n3\/php|plait resume n3\/php.*plait start lb1/);
+  await shows("#command-text", "plait heal --all");
   await shows("#site-sentence", "every level has a spare");
 });
 

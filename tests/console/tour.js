@@ -73,11 +73,13 @@ const CLAIMS = {
     for (const [, , , applied] of stages) assert.ok(applied <= answered, `${applied} after ${answered}`);
     assert.deepEqual([requests.n2, requests.n3], [["Eva orders tea ✓ done"], ["Eva looks ✓ 1 order"]]);
   },
-  id({ requests }) {
+  id(state) {
+    const { requests } = state;
     const ids = NODES.map((name) => requests[name].map((text) => Number(text.match(/✓ id (\d+)$/)[1])));
     assert.deepEqual(ids.map((own) => own.map((id) => id % 3)), [[1, 1], [2, 2], [0, 0]]);
     assert.deepEqual(ids.map(([first, second]) => second - first), [3, 3, 3]);
     assert.ok(Math.max(...ids.flat()) > 7, "seven orders without a gap");
+    says(state, `That was ${ids[1][1]}, so n3 skips to ${ids[2].join(" and ")}`);
   },
   transaction({ nodes, requests }, before) {
     assert.deepEqual([requests.n1, requests.n2], [["Ada takes the lamp ✓ 1 left"], ["Ben takes the lamp ✓ 1 left"]]);

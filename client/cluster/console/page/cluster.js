@@ -1,16 +1,33 @@
 // The sentence, the three nodes, and the links between them. The elements are made once, so they keep the focus.
-import { NODES, byId, count, el, fill, setText } from "./dom.js";
+import { NODES, button, byId, count, el, fill, setText } from "./dom.js";
 import { commandButton, offer } from "./commands.js";
 import { known } from "./source.js";
 
 const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
 /** The text of each button of a node, its verb, and the states of the process in which it is offered. */
 const DEEDS = [
-  ["Kill", "kill", "running paused"], ["Pause", "pause", "running"], ["Resume", "resume", "paused"],
-  ["Cut", "cut", "running paused"], ["Power off", "power-off", "running paused"], ["Stop", "stop", "running paused"],
+  ["Kill", "kill", "running paused"], ["Cut", "cut", "running paused"], ["Pause", "pause", "running"],
+  ["Resume", "resume", "paused"], ["Power off", "power-off", "running paused"], ["Stop", "stop", "running paused"],
   ["Clock", "clock", "running paused"], ["Full disk", "full-disk", "running paused"],
   ["Slow disk", "slow-disk", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
 ];
+
+/** The line of a card with the node's newest ids. @returns {{ elements: HTMLElement[], show: (node: NodeState) => void }} */
+function makeIds() {
+  const label = el("dt");
+  const ids = el("b");
+  const table = el("small");
+  const line = el("dd", { class: "ids" }, ids, table);
+
+  return { elements: [label, line], show: ({ name, newest_ids: newest }) => {
+    setText(label, newest?.are_own ? "own ids" : "last ids");
+    setText(ids, newest?.ids.join(", ") ?? "");
+    setText(table, newest ? `${newest.ids.length ? "" : "none new"} in ${newest.table}` : "none seen yet");
+
+    const meaning = newest?.are_own ? `${name} gives every third id. These are its newest ones` : `These are the newest ids that ${name} has`;
+    line.title = newest ? `${meaning} in ${newest.table}.` : "Insert a row into a table that has ids.";
+  } };
+}
 
 /** @param {string} name @returns {(node: NodeState) => void} */
 function makeNode(name) {
@@ -18,11 +35,12 @@ function makeNode(name) {
   const [front, shifted] = [el("span", { class: "tag" }, "SQL proxy"), el("span", { class: "tag weak" })];
   const disk = el("span", { class: "tag weak" });
   const lines = SERVICES.map(() => el("dd"));
+  const ids = makeIds();
   const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
     commandButton(text, `${verb} ${name}`, `${text} ${name}`)));
   const card = el("article", { id: `node-${name}`, "aria-label": name },
     el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, disk, front),
-    el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]])), buttons);
+    el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]]), ...ids.elements), buttons);
   byId("cluster").append(card);
   return (node) => {
     card.className = `node ${name}${node.serves ? "" : " out"}${node.process === "running" ? " runs" : ""}${node.leads ? " leads" : ""}`;
@@ -36,8 +54,9 @@ function makeNode(name) {
       setText(lines[at], node[service].text);
       [lines[at].className, lines[at].title] = [node[service].works ? "" : "bad", node[service].text];
     });
-    const deed = (/** @type {string} */ button) => DEEDS.find(([, verb]) => button === `${verb} ${name}`);
-    offer(buttons, (button) => Boolean(deed(button)?.[2].split(" ").includes(node.process)));
+    ids.show(node);
+    const deed = (/** @type {string} */ command) => DEEDS.find(([, verb]) => command === `${verb} ${name}`);
+    offer(buttons, (command) => Boolean(deed(command)?.[2].split(" ").includes(node.process)));
   };
 }
 
@@ -47,7 +66,7 @@ function makeLink(name) {
   const buttons = [["Cut", "cut"], ["Slow", "slow"], ["Drop", "drop"]].map(([label, verb]) =>
     commandButton(label, `${verb} ${name}`, `${label} link ${name}`));
   const link = el("div", { role: "group", "aria-label": `Link ${name}` },
-    el("div", { class: "chip" }, text, el("div", { class: "buttons" }, ...buttons)));
+    el("div", { class: "chip" }, text, el("div", { class: "buttons folded" }, ...buttons)));
   byId("cluster").append(link);
   return (links) => {
     offer(link, () => true);
@@ -66,9 +85,14 @@ const nodeViews = NODES.map(makeNode);
 const linkViews = ["n1-n2", "n1-n3", "n2-n3"].map(makeLink);
 const standing = el("div", { id: "faults", class: "buttons" });
 byId("cluster").append(standing);
+
+const powerOffAll = commandButton("Power off all", "power-off site");
+const moreFaults = button("More faults", () => {
+  moreFaults.ariaExpanded = String(document.body.classList.toggle("unfolded"));
+}, { id: "more-faults", "aria-expanded": "false" });
 byId("site").append(
   commandButton("Start a load", "load"), commandButton("End the load", "end-load"),
-  commandButton("Power off all", "power-off site"), commandButton("Heal everything", "mend"));
+  powerOffAll, moreFaults, commandButton("Heal everything", "mend"));
 
 /** @param {Cluster} cluster @returns {void} */
 export function showCluster(cluster) {
@@ -82,12 +106,13 @@ export function showCluster(cluster) {
   linkViews.forEach((show) => show(cluster.links));
   const isLoaded = known.job?.state === "running";
   offer(byId("site"), (name) => name !== (isLoaded ? "load" : "end-load"));
+  moreFaults.hidden = powerOffAll.hidden;
   byId("site").lastElementChild?.classList.toggle("main", cluster.level !== "good" || known.site?.whole === false);
   const ids = cluster.faults.map((fault) => fault.id + fault.text).join();
   if (standing.dataset.ids === ids) return;
   standing.dataset.ids = ids;
   const hadFocus = standing.contains(document.activeElement);
-  fill(standing, !ids && el("small", {}, "No link, clock or disk has a fault."), ...cluster.faults.flatMap((fault) =>
+  fill(standing, ...cluster.faults.flatMap((fault) =>
     [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
   if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
 }

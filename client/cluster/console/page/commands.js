@@ -2,6 +2,9 @@
 import { button, byId, reason, setText } from "./dom.js";
 import { ask, known, recording } from "./source.js";
 
+/** The verbs of the faults that are folded away at first. Those of the links are too. */
+const FOLDED = ["pause", "power-off", "stop", "clock", "full-disk", "slow-disk"];
+
 let isAllowed = false;
 
 /** @param {string} command @param {string} outcome @param {boolean} failed @returns {void} */
@@ -29,7 +32,6 @@ export function allowActions(allowed) {
 function commandOf(name) {
   const [verb, target = ""] = name.split(" ");
   const commands = known.hello?.buttons ?? {};
-  if (verb === "mend" && known.site) return known.site.mend;
   return (verb === "heal" ? commands.heal?.replace("ID", target) : commands[name] ?? commands[`${verb} UNIT`]?.replace("UNIT", target)) ?? "";
 }
 
@@ -47,6 +49,7 @@ export function commandButton(text, name, label = text) {
     }
   };
   const made = acting(button(text, press, { "data-button": name, "aria-label": label, hidden: Boolean(recording) }));
+  made.classList.toggle("folded", FOLDED.includes(name.split(" ")[0]));
   // The outcome of a click stays, although another button may move under the pointer or get the focus.
   const preview = () => byId("command-text").textContent !== commandOf(name) && showCommand(commandOf(name));
   made.addEventListener("pointermove", preview);
@@ -63,7 +66,7 @@ export function offer(group, shows) {
   const isOffered = (/** @type {string} */ name) => shows(name) && (!known.hello || commandOf(name) !== "");
   for (const one of all) one.hidden = Boolean(recording) || !isOffered(one.dataset.button ?? "");
   // The button that has appeared undoes the deed, so a second press of the same key does no new harm.
-  if (focused?.hidden) (wereHidden.find((one) => !one.hidden) ?? all.find((one) => !one.hidden))?.focus();
+  if (focused?.hidden) [...wereHidden, ...all].find((one) => one.checkVisibility())?.focus();
 }
 
 byId("copy").addEventListener("click", async () => {

@@ -20,7 +20,7 @@ function pick(write) {
 /** @param {Write} write @returns {HTMLElement} */
 function block(write) {
   const classes = `write ${write.service} ${write.origin}${write.refusal ? " refused" : ""}${write.seqno === picked ? " picked" : ""}`;
-  const made = el("i", { class: classes, title: describeWrite(write) }, write.refusal ? "✕" : write.origin.slice(1));
+  const made = el("i", { class: classes, title: describeWrite(write) }, write.refusal ? "✕" : write.origin);
   // Under load the block is gone before a click would end.
   made.addEventListener("pointerdown", () => pick(write));
   return made;

@@ -10,7 +10,7 @@ const LEFT = 58;
 const LABELLED_WIDTH = 480;
 /** The events of deploys, with their labels. @type {Record<string, string>} */
 const DEPLOY_WORDS = { deploy_begun: "", deployed: "deployed", deploy_failed: "failed", rolled_back: "rolled back" };
-const [RATE_TOP, RATE_FOOT, LATENCY_TOP, LATENCY_FOOT] = [16, 58, 66, 98];
+const [RATE_TOP, RATE_FOOT, LATENCY_TOP, LATENCY_FOOT] = [16, 54, 68, 98];
 
 /** The next round number. The steps are small, so that a curve fills its chart. @param {number} n @returns {number} */
 function roundUp(n) {
@@ -68,11 +68,13 @@ export function showTimeline(from, to, now, cursor) {
   const times = [1, 2, 3].map((quarter) => from + ((to - from) * quarter) / 4).flatMap((at) => [
     draw("line", { class: "grid minor", x1: x(at), x2: x(at), y1: RATE_TOP, y2: LATENCY_FOOT }),
     width > LABELLED_WIDTH && draw("text", { x: x(at), y: 110, "text-anchor": "middle" }, clock(at))]);
-  const label = (/** @type {number} */ y, /** @type {string} */ text) => draw("text", { x: LEFT - 6, y, "text-anchor": "end" }, text);
+  /** A chart has its name inside, and the value of its top line on the left. @type {(top: number, name: string, max: string) => SVGElement[]} */
+  const labels = (top, name, max) => [
+    draw("text", { class: "chart-name", x: LEFT + 4, y: top + 12 }, name), draw("text", { x: LEFT - 6, y: top + 4, "text-anchor": "end" }, max)];
   fill(byId("charts"), draw("svg", { viewBox: `0 0 ${width} 112`, role: "img", "aria-label": `Writes a second and time of commits, with ${faults.length} faults` },
     ...bands, ...levels, ...times, ...[RATE_FOOT, LATENCY_FOOT].map((y) => draw("line", { class: "grid", x1: LEFT, x2: width, y1: y, y2: y })),
-    label(RATE_TOP + 8, count(rateMax)), label(RATE_FOOT - 8, "writes/s"), label(LATENCY_TOP + 10, `${count(slowMax)} ms`), label(LATENCY_FOOT - 2, "commit"),
     ...areas, ...lines, ...elections, ...deploys, cursor !== null && draw("line", { class: "cursor", x1: x(cursor), x2: x(cursor), y1: 0, y2: LATENCY_FOOT }),
+    ...labels(RATE_TOP, "Writes a second", count(rateMax)), ...labels(LATENCY_TOP, "Time of a commit", `${count(slowMax)} ms`),
     draw("text", { x: LEFT, y: 110 }, clock(from)), draw("text", { x: width, y: 110, "text-anchor": "end" }, clock(to))));
   const latency = now.latency ? `; commit: median ${took(now.latency[0])}, 99 % (dotted) ${took(now.latency[1])}` : "";
   setText(byId("figures"), `${count(sum(now, 3))} writes/s${latency}`);

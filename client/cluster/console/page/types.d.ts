@@ -4,10 +4,13 @@ interface Failure { what: string; why: string; next: string[] }
 interface Point { at: number; rates: number[]; latency: number[] | null }
 interface Service { works: boolean; text: string }
 
+// With `are_own`, the table generates its ids, and these are of the node's series.
+interface NewestIds { table: string; ids: string[]; are_own: boolean }
+
 interface NodeState {
   name: string; process: string; word: string; leads: boolean; term: number | null; serves: boolean;
   cut_off: boolean; front: boolean; clock: string | null; disk?: string | null;
-  database: Service; cache: Service; files: Service;
+  database: Service; cache: Service; files: Service; newest_ids?: NewestIds | null;
 }
 
 interface Link { from: string; to: string; rate: number; fault: string; cut: boolean; up: boolean }

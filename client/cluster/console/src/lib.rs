@@ -1,15 +1,16 @@
 //! The console: one web page that shows a running cluster, and lets its owner break it.
 //!
 //! It is a process of its own, a unit of the supervisor, so it can't delay the front doors. `watch` makes a frame four
-//! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `feed` follows the event
-//! files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that behind `guard`. `site` samples
-//! the site on request. The scripts are in `page/`; `page` joins them into one document, for a browser or for a
-//! recording. `playground` serves the same scripts for a simulated cluster.
+//! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `ids` reads their newest
+//! ids, `feed` follows the event files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that
+//! behind `guard`. `site` samples the site on request. The scripts are in `page/`; `page` joins them into one document,
+//! for a browser or for a recording. `playground` serves the same scripts for a simulated cluster.
 
 mod buttons;
 mod feed;
 mod guard;
 mod history;
+mod ids;
 mod labs;
 mod page;
 pub mod playground;

@@ -1,6 +1,7 @@
 //! Makes one frame: asks the running nodes for their status and their trail, and compares that with the last frame.
 
 use crate::history::{Frame, Point};
+use crate::ids::NewestIds;
 use crate::prober::Prober;
 use crate::writes;
 use plait_control::account::{Account, Reads};
@@ -37,6 +38,7 @@ pub struct Sampler {
     admins: [Option<Admin>; 3],
     last: Option<Sample>,
     prober: Prober,
+    ids: NewestIds,
     /// Frames a second on each link, smoothed.
     link_rates: [[f64; 3]; 3],
 }
@@ -100,7 +102,7 @@ impl Sampler {
         };
         let states = States::with(place, view.clone(), overview.units.clone(), accounts).await.ok()?;
         let reading = self.prober.reading(ctx, &states).await;
-        let States { accounts, reports, .. } = states;
+        let States { accounts, reports, is_swept, .. } = states;
 
         // All nodes are asked for the same writes: those that two of them know to be committed.
         let mut commits = accounts.each_ref().map(|account| account.status().map(|it| it.commit_index));
@@ -114,6 +116,16 @@ impl Sampler {
         let now = Sample { at: Instant::now(), accounts, trails };
         let last = last.filter(|last| last.at.elapsed() < GAP_MAX);
         let point = last.as_ref().map_or_else(Point::default, |last| point(last, &now));
+
+        // A sweep must see only the requests of its application.
+        let may_read = now.accounts.each_ref().map(|account| account.serves() && !is_swept);
+        self.ids.follow(place, &now.trails, may_read);
+        let nodes = now.accounts.each_ref().map(|account| {
+            let mut card = with_real(node(view, account), account.slot, &reports);
+            card["newest_ids"] = self.ids.of(account.slot);
+            card
+        });
+
         let (level, sentence) = with_site((reading.level, reading.notice), site);
         let cluster = json!({
             "level": level,
@@ -121,7 +133,7 @@ impl Sampler {
 
             "mode": findings::mode(&now.accounts),
             "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
-            "nodes": now.accounts.each_ref().map(|account| with_real(node(view, account), account.slot, &reports)),
+            "nodes": nodes,
             "links": self.links(view, last.as_ref(), &now),
             "faults": view.faults.iter().map(|fault| json!({ "id": fault.id, "text": fault.text })).collect::<Value>(),
         });

@@ -27,6 +27,42 @@ fn join<'a>(trails: &'a [Value; 3], list: &str) -> BTreeMap<u64, Copies<'a>> {
     all
 }
 
+/// Returns whether Plait keeps this table for itself: for named locks, for the check at a start, or hidden.
+pub fn is_own_table(stored_name: &str) -> bool {
+    stored_name.starts_with('\0') || ["plait$locks", "plait_ready"].contains(&stored_name)
+}
+
+/// The stored name of the write's table, if a node still knows it.
+fn table_of<'a>(copies: &Copies<'a>) -> Option<&'a str> {
+    copies.iter().flatten().find_map(|copy| copy["table"].as_str())
+}
+
+/// Returns whether the write is a client's transaction. Only then does a refusal in the log mean a conflict.
+///
+/// The nodes race to propose their versions, and repeat their own writes when one loses. A refused definition or change of
+/// the files is often a success for its client, as with `IF NOT EXISTS` or `mkdir -p`.
+fn is_transaction(copies: &Copies<'_>) -> bool {
+    let has_its_kind =
+        |copy: &&Value| copy["room"] == "store" && (copy["kind"] == "rows" || copy["kind"] == "other");
+    copies.iter().flatten().any(has_its_kind) && !table_of(copies).is_some_and(is_own_table)
+}
+
+/// The service of a write, and its content in words.
+fn describe(first: &Value, stored_name: Option<&str>) -> (&'static str, String) {
+    let table = stored_name.unwrap_or("a dropped table").replace('\0', ".");
+    match (first["room"].as_str(), first["kind"].as_str()) {
+        (Some("cache"), _) => ("cache", "a batch of the cache's changes".to_owned()),
+        (Some("files"), _) => ("files", "a change of the files".to_owned()),
+        _ if stored_name.is_some_and(is_own_table) => ("database", "a record of Plait's own".to_owned()),
+        (_, Some("rows")) => {
+            ("database", format!("{} of {table}", counted(first["rows"].as_u64().unwrap_or_default(), "row")))
+        }
+        (_, Some("ids")) => ("database", format!("a block of ids for {table}")),
+        (_, Some("definition")) => ("database", "a definition, or the nodes' versions".to_owned()),
+        _ => ("database", "a transaction that changes no row".to_owned()),
+    }
+}
+
 /// One write for the page. Its times are microseconds after the earliest of them.
 fn write(copies: &Copies<'_>) -> Value {
     let known = || copies.iter().flatten();
@@ -35,20 +71,17 @@ fn write(copies: &Copies<'_>) -> Value {
     let times = known().flat_map(|copy| STAGES.map(|stage| copy[stage].as_u64())).chain([of_origin("asked")]);
     let zero = times.flatten().min().unwrap_or_default();
     let since = |time: Option<u64>| time.map(|time| time.saturating_sub(zero));
-    let table = known().find_map(|copy| copy["table"].as_str()).unwrap_or("a dropped table");
-    let (service, what) = match (first["room"].as_str(), first["kind"].as_str()) {
-        (Some("cache"), _) => ("cache", "a batch of the cache's changes".to_owned()),
-        (Some("files"), _) => ("files", "a change of the files".to_owned()),
-        (_, Some("rows")) => {
-            ("database", format!("{} of {table}", counted(first["rows"].as_u64().unwrap_or_default(), "row")))
-        }
-        (_, Some("ids")) => ("database", format!("a block of ids for {table}")),
-        (_, Some("definition")) => ("database", "a table's definition".to_owned()),
-        _ => ("database", "a transaction that changes no row".to_owned()),
-    };
+
+    let (service, mut what) = describe(first, table_of(copies));
+    let mut refusal = first["refusal"].as_str();
+    if refusal.is_some() && !is_transaction(copies) {
+        what += ". It changed nothing";
+        refusal = None;
+    }
+
     json!({
         "seqno": first["seqno"], "entry": first["index"], "origin": first["origin"], "service": service, "what": what,
-        "refusal": first["refusal"], "asked": since(of_origin("asked")), "answered": since(of_origin("answered")),
+        "refusal": refusal, "asked": since(of_origin("asked")), "answered": since(of_origin("answered")),
         "stages": copies.map(|copy| copy.map(|copy| STAGES.map(|stage| since(copy[stage].as_u64())))),
     })
 }
@@ -58,7 +91,7 @@ pub fn one(trails: &[Value; 3], seqno: u64) -> Option<Value> {
     join(trails, "operations").get(&seqno).map(write)
 }
 
-/// The newest writes; the last writes of each node that has none of those; and the newest refused writes.
+/// The newest writes; the last writes of each node that has none of those; and the newest refused transactions.
 pub fn log(trails: &[Value; 3]) -> Value {
     let all = join(trails, "operations");
     let newest: Vec<&Copies<'_>> = all.values().skip(all.len().saturating_sub(RIBBON)).collect();
@@ -70,7 +103,8 @@ pub fn log(trails: &[Value; 3]) -> Value {
             .map(|copies| write(copies))
             .collect::<Value>()
     });
-    let refused: Value = join(trails, "refused").values().rev().take(REFUSED).map(write).collect();
+    let refused = join(trails, "refused").into_values().rev().filter(is_transaction);
+    let refused: Value = refused.take(REFUSED).map(|copies| write(&copies)).collect();
     json!({ "writes": newest.into_iter().map(write).collect::<Value>(), "behind": behind, "refused": refused })
 }
 
@@ -93,5 +127,26 @@ mod tests {
         );
         assert_eq!(newest["stages"], json!([[null, null, null, 200], null, null]));
         assert_eq!((&log["behind"][1], &log["behind"][2][BEHIND - 1]["seqno"]), (&json!([]), &json!(31)));
+    }
+
+    #[test]
+    fn only_a_transaction_of_a_client_is_shown_as_refused() {
+        for (room, kind, table, is_shown) in [
+            ("store", "rows", Some("t"), true),
+            ("store", "rows", None, true),
+            ("store", "other", None, true),
+            ("store", "definition", None, false),
+            ("store", "ids", Some("t"), false),
+            ("store", "rows", Some("plait_ready"), false),
+            ("store", "rows", Some("plait$locks"), false),
+            ("store", "rows", Some("\0marks"), false),
+            ("files", "other", None, false),
+        ] {
+            let write = json!({ "seqno": 1, "room": room, "kind": kind, "table": table, "refusal": "why" });
+            let log = log(&[json!({ "operations": [write], "refused": [write] }), Value::Null, Value::Null]);
+
+            assert_eq!(log["writes"][0]["refusal"] == "why", is_shown, "{write}");
+            assert_eq!(log["refused"] != json!([]), is_shown, "{write}");
+        }
     }
 }

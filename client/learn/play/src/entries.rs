@@ -7,6 +7,7 @@ use plait_consensus::{LoggedEntry, Proposal};
 use plait_replica::Replica;
 use plait_replica::cache::batch::{Batch, Effect};
 use plait_replica::{cache, tree};
+use plait_store::objects::{Edit, Kind};
 use plait_store::op::{Op, RowChange, WriteSet};
 use plait_store::{TableId, Value, key, row};
 use plait_words::text::counted;
@@ -17,6 +18,8 @@ pub const SHOWN: u64 = 7;
 /// Number of entries before the end of each log whose words are kept. A power cut shortens a log.
 const KEPT: u64 = 64;
 const TEXT_CHARS_MAX: usize = 80;
+/// The words for an entry with which the nodes announce their versions, or agree on them. `page/play/logs.js` folds these.
+const START_UP: &str = "(start-up)";
 
 #[derive(Default)]
 pub struct Entries {
@@ -64,10 +67,13 @@ fn lossy(bytes: &[u8]) -> String {
 
 fn of_entry(node: &Replica, entry: &LoggedEntry) -> String {
     let Some(proposals) = entry.proposals() else { return "the members change".to_owned() };
-    match &proposals[..] {
-        [] => "(empty)".to_owned(),
-        [one] => of_proposal(node, one),
-        [first, others @ ..] => format!("{}, and {} more", of_proposal(node, first), others.len()),
+    let texts = proposals.iter().map(|proposal| of_proposal(node, proposal));
+    let mut texts = texts.filter(|text| text != START_UP);
+    match (texts.next(), proposals.len()) {
+        (None, 0) => "(empty)".to_owned(),
+        (None, _) => START_UP.to_owned(),
+        (Some(only), 1) => only,
+        (Some(first), count) => format!("{first}, and {} more", count - 1),
     }
 }
 
@@ -94,11 +100,20 @@ fn of_store(node: &Replica, op: &Bytes) -> Option<String> {
         Op::Add(add) => format!("count in {}", table_name(node, add.table)),
         Op::Reserve { slot, .. } => format!("ids for {slot}"),
         Op::Rename(_) => "rename tables".to_owned(),
-        Op::Edit(_) => "change a definition".to_owned(),
+        Op::Edit(edit) => of_edit(&edit).to_owned(),
         Op::Purge { .. } => "forget deleted rows".to_owned(),
         Op::Piece(_) => "part of a large transaction".to_owned(),
         Op::Assemble(_) => "end of a large transaction".to_owned(),
     })
+}
+
+fn of_edit(edit: &Edit) -> &'static str {
+    match edit.changes.first().map(|change| change.name.kind) {
+        Some(Kind::Versions) => START_UP,
+        Some(Kind::User) => "change a user",
+        Some(Kind::Procedure | Kind::Function) => "change a routine",
+        Some(Kind::Database) | None => "change a database",
+    }
 }
 
 /// One row is shown with its values as they are stored, so a date is a number.

@@ -164,7 +164,7 @@ fn node(stage: &Stage, slot: Slot) -> Value {
         "leads": status.as_ref().is_some_and(|it| it.leader == Some(slot)), "term": status.map(|it| it.term), "front": false,
         "clock": seen.has_wrong_clock.then(|| signed_text(shift(stage, slot))),
         "disk": if seen.has_full_disk { Some("full") } else { seen.has_slow_disk.then_some("slow") },
-        "database": database, "cache": cache, "files": files,
+        "database": database, "cache": cache, "files": files, "newest_ids": stage.watch.ids.of(slot),
     })
 }
 

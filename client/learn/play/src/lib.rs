@@ -16,6 +16,7 @@ mod faults;
 mod files;
 mod frame;
 mod game;
+mod ids;
 mod lab;
 mod loads;
 mod messages;

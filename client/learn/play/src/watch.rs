@@ -4,6 +4,7 @@
 
 use crate::MS;
 use crate::entries::Entries;
+use crate::ids::NewestIds;
 use plait_base::{Mono, Now, Room, Slot, Wall};
 use plait_replica::event::Class;
 use plait_replica::trail::Trail;
@@ -36,6 +37,7 @@ pub struct Watch {
     pub told: u64,
     pub trails: [Trail; 3],
     pub entries: Entries,
+    pub ids: NewestIds,
     /// The faults that the plan had at its beginning.
     pub planned: Vec<Fault>,
     /// How each node's last process was ended, if a person did that.
@@ -116,8 +118,20 @@ impl Watch {
                     &[("state", state), ("how", "everything that was only in its memory is gone".to_owned())],
                 );
             }
-            Note::Output(slot, output) => self.output(now_ns, *slot, output),
+            Note::Output(slot, output) => {
+                self.note_ids(world, *slot, output);
+                self.output(now_ns, *slot, output);
+            }
             Note::Arrived(_) => {}
+        }
+    }
+
+    fn note_ids(&mut self, world: &World, slot: Slot, output: &Output) {
+        if let Output::Event(Told::Ordered { index, id, verdict, summary: Some(summary), .. }) = output
+            && verdict == "done"
+            && let Some(node) = world.node(slot)
+        {
+            self.ids.note(slot, node, index.0, *id, *summary);
         }
     }
 
@@ -137,6 +151,8 @@ impl Watch {
                 let (room, seqno) = match event {
                     Told::Ordered { seqno, id, .. } => (id.room, seqno.0),
                     Told::CacheOrdered { seqno, .. } => (Room::Cache, seqno.0),
+                    // The versions are news only in a plan, whose faults may upgrade the nodes.
+                    Told::VersionsAgreed { .. } if self.planned.is_empty() => return,
                     _ if event.class() == Class::State => {
                         return self.tell(now_ns, slot.to_string(), event.name(), &event.fields());
                     }

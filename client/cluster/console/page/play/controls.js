@@ -20,7 +20,7 @@ export async function nextMessage(kinds) {
 }
 
 /** @type {[string, string, () => unknown][]} */
-const KEYS = [["p", "Pause", () => (now.isPlaying ? pause() : play())], ["b", "Back", back],
+const KEYS = [["p", "Stop time", () => (now.isPlaying ? pause() : play())], ["b", "Back", back],
   ["n", "Next message", () => nextMessage(FILTERS[filter.selectedIndex][1])], ["e", "Next event", () => step("event")]];
 const [playButton, ...steps] = KEYS.map(([key, text, press]) => button(text, press, { id: `key-${key}`, title: `Key: ${key}`, "aria-keyshortcuts": key }));
 const slider = el("input", { id: "slider", type: "range", min: 0, step: "any", "aria-label": "The moment of the run" });
@@ -64,7 +64,7 @@ function mainEvent(events) {
 /** @returns {void} */
 export function showControls() {
   const event = mainEvent(now.whole?.events ?? []);
-  setText(playButton, now.isPlaying ? "Pause" : "Play");
+  setText(playButton, now.isPlaying ? "Stop time" : "Play");
   setText(moment, (slider.ariaValueText = clock(now.at / 1e6, 3)));
   setText(latest, event ? `Last event, at ${clock(event.at, 3)}: ${event.who} ${event.text}` : "The nodes are about to start.");
   if (wanted === null) [slider.max, slider.value] = [String(now.end), String(now.at)];

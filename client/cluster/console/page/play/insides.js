@@ -1,16 +1,21 @@
-// Adds the protocol to each of the console's nodes: its role in an election, and a button that lets it lead.
+// Adds the protocol to each of the console's nodes: its role in an election, its timers, and a button that lets it lead.
 import { NODES, byId, setText } from "../dom.js";
 import { commandButton } from "../commands.js";
+import { makeFacts } from "./logs.js";
 import "../cluster.js";
 
 const views = NODES.map((name) => {
   const card = byId(`node-${name}`);
   const lead = commandButton("Lead", `lead ${name}`, `Let ${name} lead`);
-  card.querySelector("dl")?.before(lead);
+  const facts = makeFacts();
+  card.querySelector("header")?.append(lead);
+  card.append(facts.element);
+
   return (/** @type {Inside} */ inside, /** @type {NodeState | undefined} */ node) => {
     const role = card.querySelector(".role");
     if (role && inside.role && node?.process === "running") setText(role, inside.role);
     lead.hidden = node?.process !== "running";
+    facts.show(inside);
   };
 });
 

@@ -3,6 +3,8 @@ import { NODES, byId, count, el, fill, setText } from "../dom.js";
 
 const ROWS = 7;
 const TERM_COLOURS = 4;
+/** The content of an entry with which the nodes agree on their versions. */
+const START_UP = "(start-up)";
 
 /** @param {string} name @param {string} absent @returns {{ element: HTMLElement, show: (ms: number[] | null | undefined) => void }} */
 function makeCountdown(name, absent) {
@@ -22,23 +24,33 @@ function officeOf({ role }, node) {
   return role ?? "joining";
 }
 
-/** @param {string} name @returns {{ element: HTMLElement, show: (inside: Inside, node: NodeState | undefined) => void }} */
-function makeHead(name) {
-  const office = el("span", { class: "office" });
-  const services = el("ul", { class: "services" }, ...["database", "cache", "files"].map((service) => el("li", {}, service)));
+/** A node's term, vote, commit index, timer and lease. @returns {{ element: HTMLElement, show: (inside: Inside) => void }} */
+export function makeFacts() {
   const ballot = el("div", { class: "ballot" });
   const commitIndex = el("div", { class: "commit-index" });
   const timer = makeCountdown("timer", "off");
   const lease = makeCountdown("lease", "none");
-  const element = el("th", { id: `log-${name}`, class: name, scope: "col" }, el("div", { class: "name" }, el("b", {}, name), " ", office),
-    el("div", { class: "facts" }, services, ballot, commitIndex, timer.element, lease.element));
+  const element = el("div", { class: "facts" }, ballot, commitIndex, timer.element, lease.element);
 
-  return { element, show: (inside, node) => {
-    setText(office, officeOf(inside, node));
+  return { element, show: (inside) => {
     setText(ballot, inside.role ? `term ${inside.term}, ${inside.vote ? `vote: ${inside.vote}` : "no vote"}` : "");
     setText(commitIndex, inside.role ? `commit index ${count(inside.committed ?? 0)}` : "only its disk is left");
     timer.show(inside.timer);
     lease.show(inside.lease);
+  } };
+}
+
+/** In the tour, a column's head stands for its node. @param {string} name @returns {{ element: HTMLElement, show: (inside: Inside, node: NodeState | undefined) => void }} */
+function makeHead(name) {
+  const office = el("span", { class: "office" });
+  const services = el("ul", { class: "services" }, ...["database", "cache", "files"].map((service) => el("li", {}, service)));
+  const facts = makeFacts();
+  const element = el("th", { id: `log-${name}`, class: name, scope: "col" },
+    el("div", { class: "name" }, el("span", { class: "whose" }, "The log of "), el("b", {}, name), " ", office), services, facts.element);
+
+  return { element, show: (inside, node) => {
+    setText(office, officeOf(inside, node));
+    facts.show(inside);
     element.classList.toggle("out", !node?.serves);
   } };
 }
@@ -69,23 +81,37 @@ function cellOf(inside, node, index, refused) {
     el("div", attributes, el("span", { class: "content" }, content), el("span", { class: "term" }, `t${term}`), el("span", { class: "state" }, state)));
 }
 
+/** @param {Inside[]} insides @param {number} index @returns {boolean} true if the entry is committed, is in all logs, and only starts the cluster */
+function isStartUp(insides, index) {
+  const isCommitted = insides.some(({ committed = 0 }) => index <= committed);
+  return isCommitted && insides.every(({ entries, contents }) => contents[entries.findIndex(([own]) => own === index)] === START_UP);
+}
+
 /** @param {Inside[]} insides @param {Write[]} refused @returns {HTMLElement[]} */
 function rowsOf(insides, refused) {
   const ends = insides.map(({ entries }) => entries.at(-1)?.[0] ?? 0);
   const last = Math.max(...ends);
+  const first = Math.max(last - ROWS + 1, 1);
 
   // The newest entry is always in the last row.
-  return Array.from({ length: ROWS }, (_, row) => {
-    const index = last - (ROWS - 1) + row;
-    if (index < 1) return el("tr", {}, el("td", { colspan: 4 }));
+  const rows = [];
+  for (let index = first; index <= last; index++) {
+    const from = index;
+    if (isStartUp(insides, index)) {
+      while (isStartUp(insides, index + 1)) index++;
+      const text = `${from === index ? `Entry ${from}` : `Entries ${from} to ${index}`}: the nodes tell each other their versions.`;
+      rows.push(el("tr", { class: "start-up" }, el("td"), el("td", { colspan: 3 }, text)));
+      continue;
+    }
 
     const cells = insides.map((inside, node) => {
-      const isBehind = row === ROWS - 1 && ends[node] > 0 && ends[node] < last - 1;
-      return isBehind ? el("td", { class: `${NODES[node]} behind` }, `ends at ${count(ends[node])}`) : cellOf(inside, node, index, refused);
+      const isBehind = from === last && ends[node] > 0 && ends[node] < last - 1;
+      return isBehind ? el("td", { class: `${NODES[node]} behind` }, `ends at ${count(ends[node])}`) : cellOf(inside, node, from, refused);
     });
     const label = index > 999 ? `…${String(index).slice(-2)}` : String(index);
-    return el("tr", { "data-index": index }, el("th", { scope: "row", title: `Index ${index}` }, label), ...cells);
-  });
+    rows.push(el("tr", { "data-index": index }, el("th", { scope: "row", title: `Index ${index}` }, label), ...cells));
+  }
+  return rows;
 }
 
 const heads = NODES.map(makeHead);

@@ -83,7 +83,7 @@ const ONE_ORDER = [
     title: "One list of changes",
     word: "log",
     meaning: "The log is a numbered list of all changes. Each item is an entry.",
-    text: () => "Each column is one node's log. So far the shop has made the tables orders and stock, put one lamp in stock, and reserved numbers for orders. All nodes make the same changes in the same order, so their copies stay equal.",
+    text: () => "Each column is one node's log. After Plait's own first entries, the shop has made the tables orders and stock, put one lamp in stock, and reserved numbers for orders. All nodes make the same changes in the same order, so their copies stay equal.",
     real: "Galera orders its changes too, but Redis and GlusterFS each go their own way.",
     reveals: ["entries"],
     marks: () => "#entries",
@@ -152,8 +152,8 @@ const MANY_BUYERS = [
     title: "Ids in steps of three",
     word: "id",
     meaning: "An id is the number that the database gives a new row.",
-    text: () => "n1 gives the ids 1, 4, 7, n2 gives 2, 5, 8, and n3 gives 3, 6, 9. Each first reserves them in the log, in growing blocks, so that it repeats none after a crash.",
-    real: "Galera steps by three too, but it reserves nothing.",
+    text: () => "Each node gives only every third id, so no two give the same. n1 counts 1, 4, 7, n2 counts 2, 5, 8, and n3 counts 3, 6, 9. To repeat none after a crash, a node first reserves its ids in the log, above the highest one so far. That was 11, so n3 skips to 12 and 15.",
+    real: "Galera steps by three and skips too, but it reserves nothing.",
     marks: () => ".request",
     run: async () => {
       const requests = [];
@@ -250,7 +250,7 @@ const FAILURES = [
     text: () => `n1 is started again. It follows ${cast.winner}, has caught up, and serves the same orders as the others.`,
     real: "A Galera node gets the missing changes, or else a whole copy, from a node called its donor.",
     offers: ["cluster"],
-    invitation: "Below, you can now kill, pause and isolate nodes yourself.",
+    invitation: "Below, you can now kill and isolate nodes yourself.",
     marks: () => `#log-n1 .office, ${newestOn("n1")}`,
     run: async () => {
       await carryOut("mend");

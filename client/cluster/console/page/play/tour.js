@@ -73,6 +73,7 @@ function reveal() {
   const unneeded = isTouring && !showsAll ? PARTS.filter((part) => !needed.includes(part)) : [];
   document.body.dataset.unneeded = unneeded.join(" ");
   document.body.classList.toggle("touring", isTouring);
+  document.body.classList.toggle("logs-alone", isTouring && !showsAll && !STEPS[current].offers);
 }
 
 /** @param {string} selector @returns {void} */
