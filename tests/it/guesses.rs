@@ -24,6 +24,12 @@ fn each_service_takes_a_role_and_the_primarys_copy_points_to_the_primary() {
     let advice = refused.err.lines().find_map(|line| line.split_once("ask the primary: ")).unwrap().1;
     cluster.shell(advice).ok();
     assert!(cluster.shell("plait cache -n 3 GET a").ok().out.contains("b c"));
+
+    assert!(cluster.shell("plait cache GET a --node n2").refused(1).err.contains("a node comes before"));
+    let put = "echo a | plait files put - 'var/new dir/a'";
+    let refused = cluster.shell(put).refused(1);
+    let advice = refused.err.lines().find_map(|line| line.split_once("first: ")).unwrap().1;
+    cluster.shell(&format!("{advice} && {put}")).ok();
     cluster.down();
 }
 
@@ -45,6 +51,14 @@ fn a_known_fault_is_named_at_once_and_one_command_undoes_all() {
 
     let healed = cluster.shell("plait pause n1 && plait kill n2 && plait heal").ok();
     assert!(healed.out.contains("plait heal --all"), "{healed}");
+    let waited = cluster.shell("plait wait --timeout 100ms").refused(4);
+    assert!(waited.err.contains("n1 is paused, and this waits for all nodes"), "{waited}");
+
+    cluster.shell("plait slow-disk n2 1ms && plait clock n2 +1s && plait clock n3 +1s && plait cut n1-n2 && plait heal n2").ok();
+    let status = cluster.status();
+    assert_eq!(status["faults"].as_array().unwrap().len(), 1, "{status}");
+    assert!(status["nodes"][1]["pid"].is_u64(), "{status}");
+
     cluster.shell("plait cut n1 && plait heal --all").ok();
     assert!(cluster.status()["nodes"].as_array().unwrap().iter().all(|node| node["serves"] == true));
 

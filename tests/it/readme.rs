@@ -220,7 +220,9 @@ fn the_path_of_a_cluster_that_survives() {
 
 #[test]
 fn the_tutorial() {
-    follow_text("readme-tutorial", &read("docs/tutorial.md"));
+    if plait_tests::need::program("pytest") {
+        follow_text("readme-tutorial", &read("docs/tutorial.md"));
+    }
 }
 
 #[test]

@@ -231,7 +231,7 @@ pub enum Verb {
     /// Undo faults of links, clocks, disks and requests; with --all, also kills and pauses
     #[command(name = "heal")]
     HealWith {
-        /// A fault as `status` lists it, as in f1 [default: each of them]
+        /// A fault as `status` lists it, as in f1, or a node, which is also started [default: each listed fault]
         id: Option<String>,
         /// Also start and resume all nodes and units, and wait until they serve
         #[arg(long, conflicts_with = "id")]

@@ -66,8 +66,20 @@ fn a_slip_gets_a_suggestion_and_the_usage_code() {
         ("waek n2", "resume"),
         ("--name x lab chekc", "check"),
         ("status --wach", "--watch"),
+        ("unpause n2", "resume"),
+        ("explore a.plait", "test --explore"),
     ] {
         assert_eq!(failed(line).next[0], format!("did you mean '{near}'?"));
+    }
+
+    for (line, advice) in [
+        ("kill leadr", "did you mean leader?"),
+        ("kill node2", "did you mean n2?"),
+        ("kill n4", "name one of"),
+        ("n2 sql", "a node comes right after"),
+        ("files cat n2 var/a", "a node comes right after"),
+    ] {
+        assert!(failed(line).next.concat().contains(advice), "{line}: {}", failed(line));
     }
 }
 
@@ -156,6 +168,11 @@ fn typed_forms_become_strict_commands() {
         ("kill primary", "kill n2"),
         ("cut replica", "cut n1|n2,n3"),
         ("heal all", "heal --all"),
+        ("wait available", "wait --for available"),
+        ("slow leader 200ms", "slow n2|n1,n3 --delay 200ms"),
+        ("drop n1-n2 5%", "drop n1-n2 --loss 5%"),
+        ("throttle n1-n2 1mbit", "throttle n1-n2 --rate 1mbit"),
+        ("slow-disk n2 1s", "slow-disk n2 --delay 1s"),
         ("cache SET a --node=n1", "cache SET a --node=n1"),
         ("cache -n 1 --via leader GET all", "cache -n 1 --via n2 GET all"),
         ("files cat --node n3 leader", "files --node n3 cat leader"),
@@ -171,7 +188,7 @@ fn typed_forms_become_strict_commands() {
         }
     }
     assert_eq!(read("sql n3 leader-1.sql").expect("a file").script, Some("leader-1.sql".into()));
-    for line in ["power-off n1 n7", "power-off n1,site", "sql SELECT 1", "sql n7"] {
+    for line in ["power-off n1 n7", "power-off n1,site", "sql SELECT 1", "sql n7", "cut n1 n2"] {
         assert_eq!(read(line).expect_err(line).code, Code::Usage);
     }
 }

@@ -13,6 +13,10 @@ use std::path::{Path, PathBuf};
 
 pub(super) type Words = Vec<OsString>;
 
+/// The option that the last word of a line such as `slow n2 200ms` stands for.
+const STRENGTHS: [(&str, &str); 4] =
+    [("slow", "--delay"), ("slow-disk", "--delay"), ("drop", "--loss"), ("throttle", "--rate")];
+
 #[derive(Debug)]
 pub(super) struct Meant {
     /// The commands to run, in order. There is at least one, and each begins with the program's name.
@@ -83,7 +87,15 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
         names_a_role = node::place(&mut words, verb_at, &[grammar, command], leader)?;
     }
 
-    let operands = operands(&words, verb_at, &[grammar, command]);
+    let mut operands = operands(&words, verb_at, &[grammar, command]);
+    if let Some((_, option)) = STRENGTHS.iter().find(|(fault, _)| *fault == name)
+        && let [_, strength] = operands[..]
+        && words[strength].to_string_lossy().starts_with(|c: char| c.is_ascii_digit())
+    {
+        words.insert(strength, option.into());
+        operands.pop();
+    }
+
     let has_nodes = match name {
         "kill" | "start" | "stop" | "pause" | "resume" | "power-off" => operands.len(),
         "cut" | "slow" | "drop" | "throttle" | "clock" | "full-disk" | "slow-disk" | "logs" | "events"
@@ -111,6 +123,17 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
                 refuse_unquoted_link(slot)?;
                 words[operands[0]] = format!("{slot}|{}", listed(slot.others())).into();
             }
+        }
+        ("cut", [one, other]) if texts.iter().all(|text| text.parse::<Slot>().is_ok()) => {
+            return Err(Fail::usage(
+                format!("`cut {one} {other}` can mean two things"),
+                "it takes one word for the links",
+            )
+            .next(format!("cut the link between them: plait cut {one}-{other}"))
+            .next(format!("cut each off from all others: plait cut {one} && plait cut {other}")));
+        }
+        ("wait", [state, ..]) if ["ready", "available", "equal", "down"].contains(&&**state) => {
+            words.insert(operands[0], "--for".into());
         }
         ("wipe", [_, _, ..]) => words = with_operand(&words, &operands, &texts.join(",")),
         ("env", [word, ..])

@@ -4,6 +4,7 @@ use super::typed::operands;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use plait_control::fail::{Fail, nearest};
+use plait_control::slot::Slot;
 use std::ffi::OsString;
 
 /// Commands, options and values that stop something, or remove or replace data. People follow a suggestion without
@@ -11,6 +12,18 @@ use std::ffi::OsString;
 const HARMFUL: &str = "kill stop pause power-off cut slow drop throttle clock wipe down bootstrap drill rotate deploy \
     full-disk slow-disk aim sweep failover promote sync restore prune reset solve cancel rm mv put \
     --wipe --refill --replace --i-accept-data-loss";
+
+/// Words that people try as commands, each with the command that does what they want.
+const GUESSES: [(&str, &str); 8] = [
+    ("revive", "start"),
+    ("unpause", "resume"),
+    ("uncut", "heal"),
+    ("undo", "heal --all"),
+    ("faults", "status"),
+    ("leader", "status"),
+    ("nodes", "status"),
+    ("explore", "test --explore"),
+];
 
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.
 pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]) -> Fail {
@@ -57,7 +70,10 @@ pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]
     };
     let (command, path) = innermost(grammar, words);
     let near = match context(ContextKind::InvalidSubcommand).first() {
-        Some(word) => nearest_command(word, command).map(str::to_owned),
+        Some(word) => {
+            let guess = GUESSES.iter().find(|(guess, _)| guess == word && path == "plait");
+            guess.map(|(_, meant)| *meant).or_else(|| nearest_command(word, command)).map(str::to_owned)
+        }
         None => [ContextKind::SuggestedArg, ContextKind::SuggestedValue].into_iter().flat_map(context).next(),
     };
     let near = near.filter(|near| !HARMFUL.split_whitespace().any(|harmful| harmful == near));
@@ -65,6 +81,16 @@ pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]
     let fail = match near {
         Some(near) => fail.next(format!("did you mean '{near}'?")),
         None => fail,
+    };
+    let is_node = |word: &OsString| Slot::ALL.iter().any(|slot| *word == *slot.to_string());
+    let is_first = words.get(1).is_some_and(is_node);
+    let is_late = path.starts_with("plait files ")
+        && error.kind() == ErrorKind::UnknownArgument
+        && words.windows(2).any(|pair| pair[0] != "--node" && is_node(&pair[1]));
+    let fail = if is_first || is_late {
+        fail.next("a node comes right after the command: plait sql n2, plait files n2 cat PATH")
+    } else {
+        fail
     };
     fail.next(format!("see the commands and options: {path} --help"))
 }

@@ -97,7 +97,12 @@ pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
         }
     }
 
+    let has_late_node =
+        request.command.iter().any(|word| word.starts_with('n') && word.parse::<Slot>().is_ok());
     match (outcome, request.node) {
+        (Err(fail), None) if fail.code == Code::Invalid && has_late_node => {
+            Err(fail.next("a node comes before the command: plait cache n2 GET key"))
+        }
         (Err(fail), Some(slot)) if fail.code == Code::WrongState || fail.why.starts_with("MASTERDOWN") => {
             Err(refusal::explain(&ctx.control(), slot, fail, |other| format!("cache {other}")).await)
         }

@@ -109,7 +109,15 @@ pub async fn disk(ctx: &Ctx, verb: DiskVerb) -> Res<()> {
 }
 
 pub async fn heal(ctx: &Ctx, id: Option<String>) -> Res<()> {
-    let done = fault::heal(&ctx.control(), id).await?;
+    let node = id.as_deref().filter(|id| id.starts_with('n')).and_then(|id| id.parse::<Slot>().ok());
+    let done = match node {
+        Some(slot) => {
+            let faults = mend::one(&ctx.control(), slot).await?;
+            Done { text: format!("{slot} runs, and no fault touches it"), faults, pending: Vec::new() }
+        }
+        None => fault::heal(&ctx.control(), id).await?,
+    };
+
     let left =
         talk::view(&ctx.place).await?.nodes.into_iter().filter(|node| node.state != NodeState::Running).map(
             |node| {

@@ -5,7 +5,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::ops::{mend, node, unit};
 use plait_control::slot::Slot;
-use plait_control::supervise::talk::{self, Ask, Deed, NodeState, Overview, UnitView, Work};
+use plait_control::supervise::talk::{self, Ask, Deed, Work};
 use serde_json::Value;
 
 /// The load runs until it is ended, but at most for an hour.
@@ -59,28 +59,6 @@ fn on_unit(verb: &str, name: &str) -> Option<Action> {
     })
 }
 
-/// The deeds that bring back the site's units. A unit that has failed with its node comes back with it.
-fn unit_repairs(overview: &Overview) -> Vec<(Deed, String)> {
-    let failed_alone = |unit: &&UnitView| {
-        let with_node = unit.owner.is_some_and(|slot| overview.view.node(slot).state == unit.state);
-        unit.planned && unit.state != NodeState::Running && !with_node
-    };
-    let repair = |unit: &UnitView| {
-        let deed = if unit.state == NodeState::Paused { Deed::Resume } else { Deed::Start };
-        (deed, unit.name.clone())
-    };
-    overview.units.iter().filter(failed_alone).map(repair).collect()
-}
-
-/// Starts or resumes every unit of the site. One that fails does not keep the others down.
-async fn mend_units(ctx: &Context) -> Res<()> {
-    let mut result = Ok(());
-    for (deed, name) in unit_repairs(&talk::overview(&ctx.place).await?) {
-        result = result.and(unit::act(ctx, &name, deed).await.map(drop));
-    }
-    result
-}
-
 impl Action {
     fn command(&self, ctx: &Context) -> String {
         ctx.command(&match self {
@@ -90,7 +68,7 @@ impl Action {
             Action::Heal(id) => ["heal"].into_iter().chain(id.as_deref()).collect::<Vec<_>>().join(" "),
             Action::Unit(Deed::Resume, name) => format!("resume {name}"),
             Action::Unit(_, name) => format!("start {name}"),
-            Action::Mend => return format!("{} && {}", ctx.command("heal"), ctx.command("up")),
+            Action::Mend => "heal --all".to_owned(),
             Action::Load => LOAD.words().join(" "),
             Action::EndLoad => "jobs cancel".to_owned(),
         })
@@ -104,8 +82,7 @@ impl Action {
             Action::Heal(id) => fault::heal(ctx, id).await?,
             Action::Unit(deed, name) => unit::act_on_all(ctx, &plait_site::scale::units(&name), deed).await?,
             Action::Mend => {
-                mend::all(ctx).await?;
-                mend_units(ctx).await?;
+                mend::everything(ctx).await?;
                 return Ok("no fault is active, and all nodes run".to_owned());
             }
             Action::Load => {
@@ -137,12 +114,6 @@ pub fn commands(ctx: &Context) -> Value {
         .filter(works)
         .map(|(name, action)| (name, action.command(ctx)))
         .collect()
-}
-
-/// The command of the button `mend`, with a part for each unit of the site that has failed.
-pub fn mend_command(ctx: &Context, overview: &Overview) -> String {
-    let units = unit_repairs(overview).into_iter().map(|(deed, name)| Action::Unit(deed, name));
-    [Action::Mend].into_iter().chain(units).map(|action| action.command(ctx)).collect::<Vec<_>>().join(" && ")
 }
 
 /// The action of a button whose name has a fault or a unit in it.

@@ -3,7 +3,6 @@
 //! Only a request makes a sample, and all viewers share it for a second. It reads logs, directories and `/proc`, so it
 //! is made on a thread of its own. It is no part of a frame, so no recording has it. It never has the site's password.
 
-use crate::buttons;
 use plait_control::context::Context;
 use plait_control::events;
 use plait_control::fail::{Fail, Res};
@@ -69,7 +68,7 @@ async fn sample(ctx: &Context) -> Res<Value> {
         "whole": status.whole,
         "sentence": status.sentence,
         "units": status.units,
-        "mend": buttons::mend_command(ctx, &overview),
+        "mend": ctx.command("heal --all"),
         "figures": status::figures(ctx, &layout).await?,
     }))
 }

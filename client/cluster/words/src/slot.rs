@@ -45,7 +45,11 @@ impl FromStr for Slot {
         number.parse().ok().and_then(Slot::new).ok_or_else(|| {
             let fail =
                 Fail::usage(format!("there is no node '{text}'"), "a cluster has the nodes n1, n2 and n3");
-            match nearest(text, ["n1", "n2", "n3"]) {
+
+            // No other number is near to one of them.
+            let is_other_number = number.parse::<u32>().is_ok();
+            let near = nearest(&text.replace("node", "n"), ["n1", "n2", "n3", "leader", "follower"]);
+            match near.filter(|near| *near != text && !is_other_number) {
                 Some(near) => fail.next(format!("did you mean {near}?")),
                 None => fail.next("name one of n1, n2, n3"),
             }

@@ -199,6 +199,7 @@ fn parse_one(all: &[String]) -> Res<Command> {
             }
         }
         "drop-all" => Command::Fault(faults::of_messages(&words.rest())?),
+        "heal" if words.flag("--all") => Command::Mend,
         "heal" => Command::Heal(words.word("a fault").ok().map(str::to_owned)),
         "start" | "resume" => Command::Start(words.node()?),
         "lead" => Command::Lead(words.node()?),

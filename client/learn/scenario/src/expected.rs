@@ -186,6 +186,11 @@ fn take_argument<'a>(rest: &mut &'a str) -> Option<&'a str> {
 }
 
 fn take_pattern(rest: &mut &str) -> Result<Pattern, String> {
+    if rest.starts_with("(integer) ") && !is_end(rest["(integer) ".len()..].trim_start()) {
+        return Err(
+            "an answer of the cache is a row such as (2), below a step such as a:cache> INCR hits".into()
+        );
+    }
     if rest.starts_with('(') {
         return Ok(Pattern::Rows(vec![take_row(rest)?]));
     }

@@ -110,6 +110,7 @@ fn a_wrong_line_is_refused_with_its_number_and_its_cause() {
         ("$", "it is empty"),
         ("kill leader", "'kill' begins no step"),
         ("FROM t", "indent the line"),
+        ("(integer) 2", "a:cache>"),
         ("(1, 'a)", "not closed"),
         ("(1, 2", "lacks its `)`"),
         ("ok (1)", "number of affected rows"),

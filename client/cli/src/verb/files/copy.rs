@@ -6,6 +6,7 @@ use super::{Client, PIECE_BYTES, done, refused};
 use crate::cli::Ctx;
 use crate::say;
 use plait_control::fail::{Fail, Res};
+use plait_control::text::quoted;
 use plait_proto::files::v1 as wire;
 use std::io::{Read, Write};
 use std::path::Path;
@@ -87,7 +88,14 @@ pub(super) async fn put(ctx: &Ctx, client: &mut Client, from: &Path, to: &str) -
     if let Ok(error) = read_error.try_recv() {
         return Err(failed(error).next(format!("{to} is unchanged; correct the source, and try again")));
     }
-    let entry = written.map_err(|status| refused(&status))?.into_inner();
+    let explained = |status: tonic::Status| match to.rsplit_once('/') {
+        Some((parent, _)) if status.message().ends_with("no such file or directory") => {
+            let make = ctx.command(&format!("files mkdir -p {}", quoted(parent)));
+            Fail { next: vec![format!("make its directory first: {make}")], ..refused(&status) }
+        }
+        _ => refused(&status),
+    };
+    let entry = written.map_err(explained)?.into_inner();
     done(ctx, &format!("{to} has {}", say::bytes(entry.size)))
 }
 

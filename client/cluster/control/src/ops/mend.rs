@@ -47,6 +47,22 @@ pub async fn all(ctx: &Context) -> Res<()> {
     real::revive(ctx).await.map(drop)
 }
 
+/// Heals the faults that touch one node, and lets it run. Returns their ids. It does not wait until the node serves.
+pub async fn one(ctx: &Context, slot: Slot) -> Res<Vec<String>> {
+    let mut healed = Vec::new();
+    for standing in talk::view(&ctx.place).await?.faults {
+        let has_way = standing.ways.iter().any(|way| way.from == slot || way.to == slot);
+        if has_way || standing.clocks.iter().any(|(node, _)| *node == slot) {
+            healed.extend(fault::heal(ctx, Some(standing.id)).await?.faults);
+        }
+    }
+
+    if talk::view(&ctx.place).await?.node(slot).state != NodeState::Running {
+        revive(ctx, slot).await?;
+    }
+    Ok(healed)
+}
+
 /// Like [`all`], but the site's units run again too. One that fails does not keep the others down.
 pub async fn everything(ctx: &Context) -> Res<()> {
     all(ctx).await?;

@@ -273,7 +273,7 @@ impl Supervisor {
                 let fail = Fail::state(format!("there is no fault '{id}'"), why);
                 return Err(match nearest(id, standing) {
                     Some(near) => fail.next(format!("did you mean {near}?")),
-                    None => fail.next("heal everything: plait heal"),
+                    None => fail.next("heal everything: plait heal --all"),
                 });
             }
             let (healed, rest) = std::mem::take(&mut state.faults).into_iter().partition(matches);
