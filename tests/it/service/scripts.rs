@@ -5,7 +5,7 @@ use plait_tests::need;
 use std::fs;
 
 /// In each script, `<n>` stands for a statement that records `n`, without a delimiter. The second text is what is recorded.
-const SCRIPTS: [(&str, &str); 31] = [
+const SCRIPTS: [(&str, &str); 32] = [
     ("------------\n--Shop tables\n<1>;--no blank\n<2>;", "1 2"),
     ("/* a */--b;\n<1>; # c; <2>;\n<5--2>;", "1 7"),
     ("-- it's\n<1>; /* \"\n; */ <2>;", "1 2"),
@@ -23,6 +23,7 @@ const SCRIPTS: [(&str, &str); 31] = [
     ("SET @a = 1;\nconnect shop;\n<IFNULL(@a, 2)>;\n\\r\n<DATABASE()>;", "2 shop"),
     ("charset latin1\n<@@character_set_client>;\n\\C utf8mb4\n<@@character_set_client>;", "latin1 utf8mb4"),
     ("DELIMITER $$ ;\n<1>$$\ndelimiter ;\n<2>;", "1 2"),
+    ("DELIMITER // ;\n<1> //\nDELIMITER ; //\n<2>;\nDELIMITER $$ $$\n<3>$$", "1 2 3"),
     ("DELIMITER #\n<1>#\n<2>#\n\\d //\n<3>//", "1 2 3"),
     ("DELIMITER 'a b'\n<1> a b\n<2> a b", "1 2"),
     ("source part.inc\n<1>;", "part 1"),

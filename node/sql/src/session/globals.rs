@@ -10,6 +10,35 @@ use plait_store::{Datum, Error};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Variables that are read-only in a session, and that MariaDB lets `SET GLOBAL` change. Seed files often set them.
+const SERVER_OPTIONS: [&str; 16] = [
+    "event_scheduler",
+    "general_log",
+    "init_connect",
+    "innodb_buffer_pool_size",
+    "innodb_default_row_format",
+    "innodb_file_per_table",
+    "innodb_flush_log_at_trx_commit",
+    "innodb_stats_on_metadata",
+    "innodb_stats_persistent",
+    "local_infile",
+    "log_bin_trust_function_creators",
+    "log_output",
+    "max_connections",
+    "max_prepared_stmt_count",
+    "query_cache_size",
+    "query_cache_type",
+];
+
+/// Writes a value so that equal ones are equal texts.
+fn normalised(text: &str) -> String {
+    match text.to_ascii_uppercase().as_str() {
+        "ON" | "TRUE" => "1".to_owned(),
+        "OFF" | "FALSE" => "0".to_owned(),
+        other => other.to_owned(),
+    }
+}
+
 /// The variables that a node's configuration can set, each with its key there.
 pub const CONFIGURED_GLOBALS: [(&str, &str); 3] = [
     ("time_zone", "sql.time_zone"),
@@ -64,6 +93,15 @@ impl Vars {
             let message = "gtid_purged is ignored, because Plait has no binary log".to_owned();
             self.state.warnings.push(Warning { level: "Warning", code: 1235, message });
             return Ok(());
+        }
+
+        if SERVER_OPTIONS.contains(name) {
+            let present = normalised(&self.value(entry));
+            if value.is_none_or(|value| value.to_text().is_some_and(|text| normalised(&text) == present)) {
+                return Ok(());
+            }
+            let feature = if *name == "event_scheduler" { "scheduled events: " } else { "" };
+            return Err(Error::Unsupported { what: format!("{feature}SET GLOBAL {name}") });
         }
 
         let (before, mut after) = (self.fresh(), self.fresh());

@@ -379,7 +379,10 @@ impl Splitter {
         let (delimiter, rest) = chosen.ok_or(Error::Delimiter { line: self.line })?;
 
         self.delimiter = delimiter;
-        Ok(if rest.trim_ascii() == b";" { line.len() } else { line.len() - rest.len() })
+
+        // The client ignores the rest of the line. A statement there is still run, but signs alone are none.
+        let has_statement = rest.iter().any(u8::is_ascii_alphabetic) || rest.windows(2).any(|it| it == b"/*");
+        Ok(if has_statement { line.len() - rest.len() } else { line.len() })
     }
 }
 

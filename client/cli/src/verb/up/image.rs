@@ -93,9 +93,9 @@ fn zone_of(text: &str) -> Option<&'static str> {
 /// One note for each mount that MariaDB's image would use, and Plait does not.
 fn unread_mounts(mountinfo: &str) -> Vec<String> {
     let note = |point: &str| match Path::new(point) {
-        path if path.starts_with(DATA_DIRECTORY) => {
-            Some(format!("the volume at {point} is not used; Plait keeps its data in /mnt/plait"))
-        }
+        path if path.starts_with(DATA_DIRECTORY) => Some(format!(
+            "the volume at {point} is not used; mount it at /mnt/plait, or the data is lost with this container"
+        )),
         _ if OPTION_DIRECTORIES.iter().any(|directory| point.starts_with(directory)) => {
             Some(format!("{point} has no effect on the server; give its options in `command:`"))
         }

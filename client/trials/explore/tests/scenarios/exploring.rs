@@ -67,10 +67,10 @@ fn the_sound_twins_survive_all_faults() {
 }
 
 #[test]
-fn the_guide_shows_its_finding() {
-    let guide = std::fs::read_to_string(repository().join("docs/guides/scenarios.md")).unwrap();
+fn the_readme_shows_its_finding() {
+    let guide = std::fs::read_to_string(repository().join("README.md")).unwrap();
     let text =
-        guide.split("```").find(|block| block.contains("# Two buyers")).unwrap().trim_start_matches("text\n");
+        guide.split("```").find(|block| block.contains("setup>")).unwrap().trim_start_matches("text\n");
     let finding = finding(text, "all");
 
     let shown = format!("{}\n\n{}", finding.table(&sessions(text)), finding.sentence);

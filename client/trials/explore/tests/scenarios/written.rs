@@ -21,11 +21,12 @@ fn each_example_passes() {
 
 #[test]
 fn the_scenarios_of_the_guide_pass() {
-    let guide = std::fs::read_to_string(repository().join("docs/guides/scenarios.md")).unwrap();
+    let pages = ["README.md", "docs/tutorial.md", "docs/guides/scenarios.md"];
+    let guide = pages.map(|page| std::fs::read_to_string(repository().join(page)).unwrap()).concat();
     let blocks = guide.split("```").filter_map(|block| block.strip_prefix("text\n"));
     let scenarios: Vec<&str> = blocks.filter(|block| block.contains("setup")).collect();
 
-    assert_eq!(scenarios.len(), 4);
+    assert_eq!(scenarios.len(), 5);
     scenarios.into_iter().for_each(passes);
 }
 
