@@ -99,7 +99,7 @@ up() {
     mkdir -p "$DIR/n1"
     own "$DIR" "$DIR/n1"
     # shellcheck disable=SC2046
-    mariadb-install-db --no-defaults $(as_user) --datadir="$DIR/n1" --auth-root-authentication-method=normal \
+    TMPDIR="$DIR/n1" mariadb-install-db --no-defaults $(as_user) --datadir="$DIR/n1" --auth-root-authentication-method=normal \
         --skip-test-db --skip-name-resolve >"$DIR/install.log" 2>&1 || { tail "$DIR/install.log" >&2; fail "mariadb-install-db failed"; }
     start 1 --wsrep-new-cluster
     wait_synced 1

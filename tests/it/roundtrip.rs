@@ -111,9 +111,11 @@ impl Maria {
             "--skip-test-db",
             "--auth-root-authentication-method=normal",
         ]);
-        run(&mut install, LIMIT).ok();
+        // A server that starts deletes the temporary tables of all others in its directory.
+        run(install.env("TMPDIR", &dir), LIMIT).ok();
         let port = cluster.base + PORT_OFFSET;
         let mut command = Command::new("mariadbd");
+        command.env("TMPDIR", &dir);
         command.args(["--no-defaults", &data, &user, "--skip-grant-tables", "--bind-address=127.0.0.1"]);
         // With `--skip-grant-tables` the server opens no port, unless networking is switched on after that option.
         command.args(["--skip-networking=0", "--innodb-buffer-pool-size=16M"]);

@@ -103,8 +103,9 @@ fn answers_of_mariadb(contents: &Path) -> String {
         (format!("--datadir={}", dir.display()), format!("--socket={}/socket", dir.display()));
     let install =
         ["--no-defaults", &data, &user, "--skip-test-db", "--auth-root-authentication-method=normal"];
-    run(Command::new("mariadb-install-db").args(install), LIMIT).ok();
-    let server = Server::start(Command::new("mariadbd").args([
+    std::fs::create_dir_all(&dir).expect("a temporary directory");
+    run(Command::new("mariadb-install-db").env("TMPDIR", &dir).args(install), LIMIT).ok();
+    let server = Server::start(Command::new("mariadbd").env("TMPDIR", &dir).args([
         "--no-defaults",
         &data,
         &user,
