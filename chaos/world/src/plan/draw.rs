@@ -339,6 +339,14 @@ fn with_one_node(mut plan: Plan) -> Plan {
             ..audit.clone()
         });
     }
+    if plan.seed.is_multiple_of(4) {
+        // A crash then often comes while a client knows the last id of a block, and has not committed it.
+        plan.limits.id_block = 1;
+        for load in plan.loads.iter_mut().filter(|load| load.kind == "inserts") {
+            load.think_us = 200_000;
+            load.script_per_mille = 0;
+        }
+    }
     plan.loads.push(audit);
     plan.index_reads.retain(|slot| *slot == 1);
     plan.upgrades_ms = vec![Draws::new(plan.seed, "plan.upgrades", 0).below(60_000)];

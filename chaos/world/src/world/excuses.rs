@@ -143,7 +143,9 @@ impl World {
             Rule::Slow { delay_us, jitter_us } => delay_us + jitter_us > 50_000,
             _ => true,
         };
-        host.still() || host.slow_cpu.is_some() || self.is_link_impaired(from, to, delays)
+        // A node that can't apply an entry neither sends nor receives.
+        let is_silenced = [from, to].iter().any(|slot| self.hosts[slot.at()].bad_entry.is_some());
+        host.still() || host.slow_cpu.is_some() || is_silenced || self.is_link_impaired(from, to, delays)
     }
 
     fn is_ready(&self, slot: Slot) -> bool {
