@@ -38,11 +38,24 @@ impl FilesModel {
         })
     }
 
+    /// True if the two requests waited for each other when the later one met its conflict. As in Linux, only then is a
+    /// deadlock sought. A cycle can also close when another thread of a waiting owner gets a lock.
+    fn began_as_cycle(&self, pair: [RequestId; 2]) -> bool {
+        let [Some(one), Some(other)] = pair.map(|id| self.calls[&id].conflict()) else { return false };
+        let Some(state) = self.history.states.get(one.0.max(other.0)) else { return false };
+
+        let waits_for = |(_, ino, wanted): (usize, Ino, Lock), holder: &Lock| {
+            let blocker = state.inode(ino).ok().and_then(|inode| inode.blocker(&wanted));
+            blocker.is_some_and(|blocker| owner(&blocker) == owner(holder))
+        };
+        waits_for(one, &other.2) && waits_for(other, &one.2)
+    }
+
     pub(super) fn check_deadlocks(&mut self, calm_ns: u64) -> Result<(), String> {
         let pair = self.waits().find_map(|(id, _, wanted, blocker)| {
             let other =
                 self.waits().find(|it| owner(&it.2) == owner(&blocker) && owner(&it.3) == owner(&wanted))?;
-            Some([id, other.0])
+            Some([id, other.0]).filter(|pair| self.began_as_cycle(*pair))
         });
         let Some(pair) = pair.filter(|_| calm_ns > 0 && !self.has_few_proposals) else {
             self.deadlock = None;
