@@ -180,8 +180,10 @@ impl Bug {
                 files::Bug::OwnerWithoutNode
                 | files::Bug::LockWaiterForgotten
                 | files::Bug::InterruptIgnored
+                | files::Bug::LockCycleUnseen
                 | files::Bug::HeardNodeLosesLocks
                 | files::Bug::SilentNodeKeepsLocks
+                | files::Bug::LateCloseFrees
                 | files::Bug::AppendAtOldEnd,
             ) => &["model"],
             Bug::Files(files::Bug::ContentOnOneDisk | files::Bug::SingleSkipsDisk) => &["promise", "files"],
@@ -244,8 +246,10 @@ impl Bug {
                 files::Bug::OwnerWithoutNode
                 | files::Bug::LockWaiterForgotten
                 | files::Bug::InterruptIgnored
+                | files::Bug::LockCycleUnseen
                 | files::Bug::HeardNodeLosesLocks
                 | files::Bug::SilentNodeKeepsLocks
+                | files::Bug::LateCloseFrees
                 | files::Bug::AppendAtOldEnd,
             ) => "files-model",
             Bug::Cache(cache::Bug::MovedCommandRepeated) => "handovers",

@@ -34,6 +34,7 @@ const CLOSING: u8 = 31;
 const PROBE: u8 = 32;
 const CREATE_UNNAMED: u8 = 33;
 const NAME: u8 = 34;
+const CLOSED_AS_OF: u8 = 35;
 
 fn option<T>(w: &mut Writer, value: Option<T>, put: impl FnOnce(&mut Writer, T) -> &mut Writer) {
     w.bool(value.is_some());
@@ -179,6 +180,12 @@ impl Change {
                     w.varint(ino.0);
                 }
             }
+            Change::ClosedAsOf { slot, life, files } => {
+                w.u8(CLOSED_AS_OF).u8(slot.get()).u32(*life).varint(files.len() as u64);
+                for (ino, changed) in files {
+                    w.varint(ino.0).i64(changed.0);
+                }
+            }
             Change::Begin { slot } => {
                 w.u8(BEGIN).u8(slot.get());
             }
@@ -275,6 +282,11 @@ impl Change {
                 let (slot, life) = (slot(r)?, r.u32()?);
                 let files = (0..r.count("closed files")?).map(|_| ino(r)).collect::<Result<_, _>>()?;
                 Change::Closed { slot, life, files }
+            }
+            CLOSED_AS_OF => {
+                let (slot, life) = (slot(r)?, r.u32()?);
+                let files = (0..r.count("closed files")?).map(|_| Ok((ino(r)?, Time(r.i64()?))));
+                Change::ClosedAsOf { slot, life, files: files.collect::<Result<_, Error>>()? }
             }
             BEGIN => Change::Begin { slot: slot(r)? },
             ENDED => Change::Ended { slot: slot(r)?, life: r.u32()? },

@@ -4,7 +4,7 @@
 //! checked in the same order.
 
 use crate::acl::{self, Acl};
-use crate::api::{Answer, Errno, Ino, Kind};
+use crate::api::{Answer, Errno, Ino, Kind, Time};
 use crate::op::Rename;
 use crate::rows::{File, Inode, Name, Node, Place, Removed, Slots, XattrKey};
 use crate::tree::{Done, Tree, spend};
@@ -439,11 +439,20 @@ impl Tree {
         }
     }
 
-    /// Records that a node has closed these removed files.
-    pub(crate) fn closed(&mut self, slot: Slot, life: u32, files: &[Ino], budget: &mut u32) -> Done {
+    /// Records that a node has closed these removed files. A file that is listed with a change time must still have it.
+    pub(crate) fn closed(
+        &mut self,
+        slot: Slot,
+        life: u32,
+        files: impl Iterator<Item = (Ino, Option<Time>)>,
+        budget: &mut u32,
+    ) -> Done {
         self.lives(slot, life)?;
-        while let Some(ino) = files.get(self.progress as usize) {
-            self.close(slot, *ino, budget)?;
+        for (ino, seen) in files.skip(self.progress as usize) {
+            let is_current = seen.is_none_or(|seen| self.inode(ino).is_ok_and(|inode| inode.changed == seen));
+            if is_current || zoo::on(Bug::LateCloseFrees) {
+                self.close(slot, ino, budget)?;
+            }
             self.progress += 1;
             spend(budget)?;
         }

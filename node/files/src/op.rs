@@ -112,6 +112,13 @@ pub enum Change {
         life: u32,
         files: Vec<Ino>,
     },
+    /// Like `Closed`, but only for the files that still have these change times (`ctime`). The report may be ordered late,
+    /// when one of its files has got a name, was opened, and has lost that name again. Needs rules 5.
+    ClosedAsOf {
+        slot: Slot,
+        life: u32,
+        files: Vec<(Ino, Time)>,
+    },
     /// Begins a node's new session (its *life*), and ends its previous session. A node does this before it opens
     /// a file or takes a lock. Answered with `Life`.
     Begin {

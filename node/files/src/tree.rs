@@ -324,7 +324,12 @@ impl Tree {
             Change::RemoveXattr { ino, name } => self.remove_xattr(*ino, name),
             Change::Lock { ino, lock } => self.lock(*ino, lock),
             Change::Unlock { ino, lock } => self.unlock(*ino, lock),
-            Change::Closed { slot, life, files } => self.closed(*slot, *life, files, budget),
+            Change::Closed { slot, life, files } => {
+                self.closed(*slot, *life, files.iter().map(|ino| (*ino, None)), budget)
+            }
+            Change::ClosedAsOf { slot, life, files } => {
+                self.closed(*slot, *life, files.iter().map(|(ino, changed)| (*ino, Some(*changed))), budget)
+            }
             Change::Begin { slot } => self.begin(*slot, budget),
             Change::Ended { slot, life } => self.ended(*slot, *life, budget),
             Change::Merge { ino, at, was, chunk } => self.merge(*ino, *at, *was, *chunk, budget),

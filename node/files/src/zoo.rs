@@ -59,4 +59,8 @@ plait_base::planted_bugs! {
     RefusalCountsAsCopy,
     /// One sync lets the log go for all contents in it, also for those that are not synced yet.
     OneSyncKeepsAll,
+    /// A node's report that it has closed a removed file also counts if the file has changed since.
+    LateCloseFrees,
+    /// A request that waits for a lock in a cycle never gets `EDEADLK`.
+    LockCycleUnseen,
 }

@@ -31,6 +31,8 @@ use std::time::Duration;
 
 /// Maximum number of removed files that are reported as closed together.
 const CLOSED_MAX: usize = 1024;
+/// The first rules under which all nodes know `Change::ClosedAsOf`.
+const CLOSED_AS_OF_RULES: u16 = 5;
 /// How long a removed file can still be opened. Linux first looks up a name and then opens the file it found.
 /// Another file may replace that file between the two steps.
 const REMOVED_KEPT: Duration = Duration::from_secs(1);
@@ -498,15 +500,15 @@ impl Replica {
         if self.files.tidying {
             return;
         }
-        let change = own_life.or_else(|| self.closed_files(now.mono)).or_else(|| self.dead_life());
-        let change = change.or_else(|| {
+        let change = own_life.or_else(|| self.dead_life()).or_else(|| {
             let ends_all = plait_files::zoo::on(plait_files::zoo::Bug::HeardNodeLosesLocks)
                 && self.config.slot.others().any(|slot| self.is_silent(slot, now));
             let gone = |slot: &Slot| (ends_all || self.is_silent(*slot, now)) && self.life_of(*slot) != 0;
             let slot = self.config.slot.others().find(gone)?;
             Some(Change::Ended { slot, life: self.life_of(slot) })
         });
-        if let Some(change) = change {
+        // This comes last, because it is repeated for as long as another node changes a removed file.
+        if let Some(change) = change.or_else(|| self.closed_files(now.mono)) {
             self.files.tidying = true;
             self.change_files(now, Changing::Own, change, None);
         }
@@ -548,8 +550,21 @@ impl Replica {
         let FilesClients { open, removed, .. } = &mut self.files;
         removed.retain(|_, since| now.since(*since) < REMOVED_KEPT);
         let closed = |ino: &Ino| !open.contains_key(ino) && !removed.contains_key(ino);
-        let files: Vec<Ino> = self.rooms.files.state.removed(slot).filter(closed).take(CLOSED_MAX).collect();
-        (!files.is_empty()).then_some(Change::Closed { slot, life, files })
+        let tree = &self.rooms.files.state;
+        // In the middle of an entry, clients still see a file's name, and can open it.
+        let as_seen = |ino| match tree.ask(&Query::Attr { ino }).0 {
+            Ok(Answer::Attr(attr)) if attr.links == 0 => Some((ino, attr.changed)),
+            _ => None,
+        };
+        let files: Vec<_> = tree.removed(slot).filter(closed).filter_map(as_seen).take(CLOSED_MAX).collect();
+
+        if files.is_empty() {
+            None
+        } else if self.agreement.agreed.rules >= CLOSED_AS_OF_RULES {
+            Some(Change::ClosedAsOf { slot, life, files })
+        } else {
+            Some(Change::Closed { slot, life, files: files.into_iter().map(|(ino, _)| ino).collect() })
+        }
     }
 
     /// Called after a snapshot has replaced the file tree. The outcome of pending changes is then unknown.

@@ -23,7 +23,7 @@ const VERSION: u8 = 2;
 /// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory. From version 3 on, an ALTER
 /// converts with the code of INSERT, in its session's time zone. From version 4 on, the limit also counts parsed definitions
 /// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0. From version 5 on, a
-/// write-set names its locks.
+/// write-set names its locks, and a report of closed files names their change times.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed

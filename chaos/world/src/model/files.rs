@@ -201,6 +201,9 @@ impl FilesModel {
                 let closes_open_file = open.any(|(_, (ino, _))| files.contains(ino) && is_kept(*ino));
                 *slot == proposal.slot && !(closes_open_file && state.is_alive(*slot, *life))
             }
+            &Change::ClosedAsOf { slot, life, ref files } => {
+                self.may_propose(proposal, &Change::Closed { slot, life, files: state.unchanged(files) })
+            }
             Change::Begin { slot } => *slot == proposal.slot,
             _ => matches!(change, Change::Ended { .. } | Change::Merge { .. } | Change::Hint(_)),
         }

@@ -152,6 +152,7 @@ pub fn aim(change: &mut Change, tree: &Tree) {
         | Change::Lock { ino, .. }
         | Change::Unlock { ino, .. } => pick(ino, false),
         Change::Closed { files, .. } => files.iter_mut().for_each(|ino| pick(ino, false)),
+        Change::ClosedAsOf { files, .. } => files.iter_mut().for_each(|(ino, _)| pick(ino, false)),
         Change::CreateUnnamed { .. } | Change::Name { .. } | Change::Hint(_) => {}
         Change::Begin { .. } | Change::Ended { .. } | Change::Bound { .. } | Change::Merge { .. } => {}
     }

@@ -1,6 +1,7 @@
 //! Operations with terms, and files without a name.
 
 use super::driver::{Driver, data};
+use crate::op::Rename;
 use crate::{Answer, Attr, Change, Errno, Ino, Op, Query, Terms, Time};
 use plait_base::room::{Place, Replicated};
 use plait_base::{BootEpoch, Index, ProposalId, Room, Seqno, Slot, Term};
@@ -84,4 +85,44 @@ fn a_file_without_a_name_is_freed_with_its_session_unless_it_gets_one() {
         [first, never].map(|ino| driver.ask(Query::Attr { ino })),
         [Err(Errno::NotFound), Err(Errno::NotFound)]
     );
+}
+
+fn closed_now(driver: &mut Driver, ino: Ino) -> Change {
+    let changed = attr(driver.ask(Query::Attr { ino })).changed;
+    Change::ClosedAsOf { slot: Slot::ALL[0], life: 1, files: vec![(ino, changed)] }
+}
+
+#[test]
+fn a_late_report_does_not_close_a_file_that_was_removed_again() {
+    let terms = Some(Terms::default());
+    let name = |ino| Change::Name { ino, parent: VAR, name: "file".into(), replace: true };
+    let rename =
+        Change::Rename { from: (VAR, "other".into()), to: (VAR, "file".into()), how: Rename::Replace };
+
+    // The clock of the later changes stands still, is behind by a little or by much, or is ahead.
+    for time in [HOUR, HOUR - 1000, 0, 2 * HOUR] {
+        for way in ["unlink", "rename", "name"] {
+            let (mut driver, ino) = with_unnamed();
+            let [other, third] = [(); 2].map(|()| attr(driver.change(UNNAMED)).ino);
+            driver
+                .change(Change::Name { ino: other, parent: VAR, name: "other".into(), replace: false })
+                .unwrap();
+            apply(&mut driver, HOUR, terms, write(ino, 0, b"kept")).unwrap();
+            let late = closed_now(&mut driver, ino);
+
+            let removal = match way {
+                "unlink" => Change::Unlink { parent: VAR, name: "file".into() },
+                "rename" => rename.clone(),
+                _ => name(third),
+            };
+            for change in [name(ino), removal, late] {
+                apply(&mut driver, time, terms, change).unwrap();
+            }
+            assert_eq!(driver.read(ino, 0, 10), Ok(b"kept".to_vec()), "{way} at {time}");
+
+            let current = closed_now(&mut driver, ino);
+            apply(&mut driver, time, terms, current).unwrap();
+            assert_eq!(driver.ask(Query::Attr { ino }), Err(Errno::NotFound), "{way} at {time}");
+        }
+    }
 }

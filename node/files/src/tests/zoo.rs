@@ -37,6 +37,7 @@ fn every_planted_bug_is_seen() {
             | Bug::OwnerWithoutNode
             | Bug::LockWaiterForgotten
             | Bug::InterruptIgnored
+            | Bug::LockCycleUnseen
             | Bug::HeardNodeLosesLocks
             | Bug::SilentNodeKeepsLocks
             | Bug::SleepCountsAsSilence => continue,
@@ -48,6 +49,7 @@ fn every_planted_bug_is_seen() {
             }
             Bug::MergeOverwrites => "tests::merges::merges_change_nothing_that_a_reader_sees",
             Bug::WriteOvertakes => "tests::terms::a_write_that_overtakes_an_earlier_one_is_refused",
+            Bug::LateCloseFrees => "tests::terms::a_late_report_does_not_close_a_file_that_was_removed_again",
             Bug::NamedFileFreed => {
                 "tests::terms::a_file_without_a_name_is_freed_with_its_session_unless_it_gets_one"
             }

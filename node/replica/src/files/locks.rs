@@ -157,7 +157,7 @@ impl Replica {
     /// Passes a probe on for this node's owners that are in its way.
     fn follow_probe(&mut self, now: Now, probe: &Probe) {
         let (me, origin) = (self.config.slot, probe.origin);
-        if self.files.locks.waiting.is_empty() {
+        if self.files.locks.waiting.is_empty() || zoo::on(Bug::LockCycleUnseen) {
             return;
         }
         let Ok(Answer::Locks(held)) = self.tree().ask(&Query::Locks { ino: probe.ino }).0 else { return };

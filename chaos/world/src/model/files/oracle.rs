@@ -151,6 +151,12 @@ impl Oracle {
         self.attr(ino).map(Answer::Attr)
     }
 
+    /// Returns the files that still have these change times.
+    pub fn unchanged(&self, files: &[(Ino, Time)]) -> Vec<Ino> {
+        let is_current = |(ino, seen): &&(Ino, Time)| self.attr(*ino).is_ok_and(|attr| attr.changed == *seen);
+        files.iter().filter(is_current).map(|(ino, _)| *ino).collect()
+    }
+
     /// Applies an operation, and returns its verdict. `chunks` must have the content of a write.
     pub fn apply(&mut self, op: &Op, terms: Terms, chunks: &mut Chunks) -> Done {
         self.op_number += 1;
@@ -205,6 +211,7 @@ impl Oracle {
             Change::Lock { ino, lock } => self.lock(ino, lock),
             Change::Unlock { ino, lock } => self.unlock(ino, lock),
             Change::Closed { slot, life, ref files } => self.close(slot, life, files),
+            Change::ClosedAsOf { slot, life, ref files } => self.close(slot, life, &self.unchanged(files)),
             Change::Begin { slot } => Ok(Answer::Life(self.begin_life(slot))),
             Change::Ended { slot, life } => {
                 if self.is_alive(slot, life) {

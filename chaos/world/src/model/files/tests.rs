@@ -17,10 +17,11 @@ macro_rules! variants {
     };
 }
 
-const NOT_DRAWN: [(&str, &str); 5] = [
+const NOT_DRAWN: [(&str, &str); 6] = [
     ("Request::Invalidated", "the simulated kernel sends it"),
     ("Request::Refreshed", "the simulated kernel sends it"),
     ("Change::Closed", "a node proposes it after `Close`"),
+    ("Change::ClosedAsOf", "a node proposes it after `Close`"),
     ("Change::Begin", "a node proposes it before `Open` or `Lock`"),
     ("Change::Merge", "the leader proposes it after small writes"),
 ];
@@ -69,6 +70,17 @@ impl Bench {
         if draws.chance(50) {
             self.change(Change::Closed { slot, life, files: self.tree.removed(slot).collect() });
         }
+        if draws.chance(50) {
+            let seen = |ino| {
+                let changed = self.model.history.now.attr(ino).unwrap().changed;
+                (ino, if draws.chance(300) { Time(changed.0 - 1) } else { changed })
+            };
+            self.change(Change::ClosedAsOf {
+                slot,
+                life,
+                files: self.tree.removed(slot).map(seen).collect(),
+            });
+        }
         life
     }
 }
@@ -78,7 +90,8 @@ fn each_operation_is_drawn_and_has_the_answer_of_the_model() {
     let (requests, name_request) = variants!(Request: Ask AskToCache Invalidated Change Write WriteAfter
         Refreshed Open Close Lock Interrupt Unlock Fetch);
     let (changes, name_change) = variants!(Change: Create Link Unlink RemoveDirectory Rename SetAttr Write
-        Allocate Clone SetXattr RemoveXattr Lock Unlock Closed Begin Ended Merge CreateUnnamed Name Hint Bound);
+        Allocate Clone SetXattr RemoveXattr Lock Unlock Closed ClosedAsOf Begin Ended Merge CreateUnnamed Name
+        Hint Bound);
     let (queries, name_query) =
         variants!(Query: Lookup Attr Target List Parts Seek Xattr Xattrs Blocker Locks Space Life);
 
