@@ -4,22 +4,21 @@
     bench/locks.py 13311
 
 Six clients on three nodes lock any of ten rows, and each changes only its own. Where Plait does not
-certify a lock, the next workload takes the same lock in a form that it does certify.
+certify a lock, the next workload takes the same lock in a form that it does certify. The result is JSON, for bench/measure.py.
 """
 
 import argparse
+import json
 import random
 import time
-from collections import Counter, defaultdict
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 
 import pymysql
-from publish import Table, markdown
 from pymysql.cursors import Cursor
 
 CLIENTS = 6
 SHOPS = 10
-ROUNDS = 3
 SECONDS = 3
 RETRY = 1213
 
@@ -75,15 +74,14 @@ def main() -> None:
     for statement in SCHEMA:
         owner.execute(statement)
 
-    table: Table = defaultdict(lambda: defaultdict(list))
-    for name, statements in list(WORKLOADS.items()) * ROUNDS:
+    rates = {}
+    for name, statements in WORKLOADS.items():
         with ThreadPoolExecutor(CLIENTS) as pool:
             runs = [pool.submit(client, port, number, statements) for number in range(CLIENTS)]
-        for outcome in ["commits", "aborts"]:
-            table[name][outcome].append(sum(run.result()[outcome] for run in runs) / SECONDS)
+        rates[name] = {outcome: sum(run.result()[outcome] for run in runs) / SECONDS for outcome in ["commits", "aborts"]}
 
     owner.execute(SCHEMA[0])
-    print(markdown("a second", table))
+    print(json.dumps(rates))
 
 
 if __name__ == "__main__":

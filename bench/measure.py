@@ -24,6 +24,9 @@ from typing import Any
 
 TOP = Path(__file__).resolve().parent.parent
 
+# The distance from a cluster's port base.
+SQL_PORT_OF_N1 = 11
+
 # One row of a table: the table's name, the row's label, and its figures by column.
 Row = tuple[str, str, dict[str, float]]
 
@@ -135,6 +138,13 @@ def sql() -> Iterator[Row]:
             "Plait's aborts": own["errors_per_s"], "Galera's aborts": peer["errors_per_s"],
             "Plait's p95, ms": 1e3 * own["p95_s"], "Galera's p95, ms": 1e3 * peer["p95_s"],
         }
+
+
+def locks() -> Iterator[Row]:
+    with cluster():
+        port = int(os.environ["PLAIT_PORT_BASE"]) + SQL_PORT_OF_N1
+        for label, figures in json.loads(run(f"{TOP}/bench/locks.py {port}")).items():
+            yield "locks", label, figures
 
 
 def queries() -> Iterator[Row]:
@@ -293,6 +303,29 @@ def simulator() -> Iterator[Row]:
     yield "simulator", "the default profile", {"seeds a minute": 60 * count / took}
 
 
+def tested(words: list[str]) -> dict[str, float]:
+    """Returns what `plait test` needs for one valid scenario."""
+    began = time.monotonic()
+    with subprocess.Popen(["plait", "test", "--json", *words], stdout=subprocess.PIPE) as process:
+        assert process.stdout
+        document = json.load(process.stdout)
+        _, status, usage = os.wait4(process.pid, 0)
+    took = time.monotonic() - began
+    if status != 0:
+        sys.exit(f"the scenario is not valid: {document}")
+
+    runs = document["scenarios"][0].get("runs", 1)
+    cpu_seconds = usage.ru_utime + usage.ru_stime
+    return {"runs": runs, "seconds": took, "runs a CPU second": runs / cpu_seconds, "peak MiB": usage.ru_maxrss / 1024}
+
+
+def scenarios() -> Iterator[Row]:
+    for name in ["last-seat", "sign-up"]:
+        file = f"{TOP}/tests/scenarios/locking/{name}.plait"
+        yield "scenarios", f"`{name}`, as written", tested([file])
+        yield "scenarios", f"`{name}`, explored", tested(["--explore", file])
+
+
 def playground() -> Iterator[Row]:
     yield from listed("playground", run(f"node {TOP}/tests/console/play-bench.js 2 site"), {
         "size of the site without the manual, MB": "size: # MB",
@@ -305,8 +338,8 @@ def playground() -> Iterator[Row]:
 
 
 PARTS: list[Callable[[], Iterator[Row]]] = [
-    starts, alone, floor, sql, queries, cache, growth, long, files, size, backups, projects, grading, sweep,
-    simulator, playground,
+    starts, alone, floor, sql, locks, queries, cache, growth, long, files, size, backups, projects, grading, sweep,
+    simulator, scenarios, playground,
 ]
 
 

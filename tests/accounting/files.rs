@@ -23,7 +23,7 @@ macro_rules! operations {
     };
 }
 operations!(Create Link Unlink RemoveDirectory Rename SetAttr Write Allocate Clone SetXattr RemoveXattr Lock Unlock Closed
-    Begin Ended Merge CreateUnnamed Name Hint Bound);
+    ClosedAsOf Begin Ended Merge CreateUnnamed Name Hint Bound);
 
 struct Files {
     tree: Tree,
@@ -131,6 +131,13 @@ const RECIPES: &[Recipe] = &[
         it.change(Change::Unlink { parent: VAR, name: file });
         it.change(Change::RemoveDirectory { parent: VAR, name });
         it.change(Change::Closed { slot: SLOT, life: it.life, files: vec![ino, directory] });
+    }),
+    ("files that never get a name", |it| {
+        let ino = it.inode(Change::CreateUnnamed { parent: VAR, mode: 0o600, umask: 0, uid: 0, gid: 0 });
+        let Ok(Answer::Attr(attr)) = it.tree.ask(&plait_files::Query::Attr { ino }).0 else {
+            panic!("it is kept")
+        };
+        it.change(Change::ClosedAsOf { slot: SLOT, life: it.life, files: vec![(ino, attr.changed)] });
     }),
     ("files that get their name later", |it| {
         let ino = it.inode(Change::CreateUnnamed { parent: VAR, mode: 0o600, umask: 0, uid: 0, gid: 0 });

@@ -57,7 +57,7 @@ enum BackupVerb {
         /// First of its 100 ports [default: the next free block, or that of the replaced cluster]
         #[arg(long, value_name = "PORT")]
         port_base: Option<u16>,
-        /// Services that real programs provide: sql, cache, or both [default: none with --into; a replaced cluster keeps its own]
+        /// Services that real programs provide: sql, cache, files [default: none with --into; a replaced cluster keeps its own]
         #[arg(long, value_name = "SERVICES")]
         real: Option<String>,
         /// Confirm that an existing cluster is stopped and set aside
