@@ -131,3 +131,17 @@ fn a_reader_is_woken_whatever_removes_its_stream() {
         assert_eq!(pair.server.blocked(), 0, "{removal}");
     }
 }
+
+#[test]
+fn lcs_tells_a_shortage_from_the_limit_of_redis() {
+    let mut pair = with_jobs();
+    pair.text(1, "SETRANGE long 3999 x\nSETRANGE longer 19999 x");
+    LIMITS[0](&mut pair);
+
+    assert!(pair.text(1, "LCS long long LEN").starts_with("-OOM The answer needs more memory"));
+    assert!(pair.text(1, "LCS longer longer LEN").contains("exceeds proto-max-bulk-len"));
+
+    let answers = pair.text(1, "MULTI\nDEL jobs\nLCS long long LEN\nEXEC");
+    assert!(answers.contains("-EXECABORT Transaction discarded because of: OOM"), "{answers}");
+    assert_eq!(pair.text(1, "LLEN jobs"), ":2200\r\n");
+}

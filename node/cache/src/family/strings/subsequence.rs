@@ -54,13 +54,16 @@ pub fn lcs(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let shown = Shown::read(args.skip(3))?;
     // Redis limits the size of its table, which takes four bytes per pair of positions. The same limit is
     // applied here for compatibility.
-    if (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4) as u64
-        > cx.server.spare_bytes().min(cx.server.config.string_max as u64)
-    {
+    let table_bytes = (a.len() + 1).saturating_mul(b.len() + 1).saturating_mul(4);
+    if table_bytes > cx.server.config.string_max {
         return Err(Fail::new(
             "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
         ));
     }
+    if table_bytes as u64 > cx.server.spare_bytes() {
+        return Err(cx.server.no_memory("The answer", "Compare shorter strings"));
+    }
+
     let parts = longest_common(&a, &b);
     let length = parts.iter().map(|part| part.length).sum::<usize>() as i64;
     if shown.length {
