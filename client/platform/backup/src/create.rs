@@ -1,6 +1,7 @@
 //! Makes a backup, and sets the schedule.
 
 use crate::repository::{Backup, Repository};
+use crate::shrink::shrink;
 use crate::{code, services};
 use plait_control::backups::{Attempt, Record};
 use plait_control::cluster::{self, Cluster, Origin, Setting};
@@ -196,6 +197,11 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
     let (dumped, text) = (dumped.await?, format!("storing it in {}", repository.whereabouts().0));
     let created =
         run.step("store", text, async |step| store(repository, contents, &dumped, step).await).await?;
+
+    // If that fails, the copy is only removed less gently. The site's code is left out, because it has links to running code.
+    for part in ["sql", "cache.rdb", "files"] {
+        let _ = shrink(&contents.join(part));
+    }
     Ok(Created { has_new_key, ..created })
 }
 

@@ -16,3 +16,4 @@ pub mod repository;
 pub mod restore;
 pub mod retention;
 mod services;
+mod shrink;

@@ -33,6 +33,8 @@ const FREE_BYTES_MIN: u64 = 128 << 20;
 /// How long a command waits for another user of the repository, such as `restic check`, and how often it tries meanwhile.
 const LOCKED_MAX: Duration = Duration::from_secs(600);
 const LOCKED_EVERY: Duration = Duration::from_secs(1);
+/// restic syncs each pack, and the syncs of a node on the same disk wait for that. This is the least size that it accepts.
+const LOCAL_PACK_MIB: &str = "4";
 /// The oldest restic with which backups were tried.
 const RESTIC_MIN: Version = Version(0, 11, 0);
 
@@ -229,12 +231,15 @@ impl Repository {
             command.env_remove(name);
         }
         command
-            .env("RESTIC_REPOSITORY", address)
+            .env("RESTIC_REPOSITORY", &address)
             .env("RESTIC_PASSWORD_FILE", key)
             .envs(&self.stored.credentials);
         if words[0] == "backup" {
             // A low priority does not count against the processes of another session, so this leaves a processor to them.
             command.env("GOMAXPROCS", (plait_control::size::cores() - 1).max(1).to_string());
+            if !address.starts_with("s3:") {
+                command.env("RESTIC_PACK_SIZE", LOCAL_PACK_MIB);
+            }
         }
         command
             .env("RESTIC_CACHE_DIR", self.dir.join("cache"))
