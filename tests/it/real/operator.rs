@@ -232,7 +232,14 @@ fn a_long_script_is_named_as_the_cause(cluster: &Cluster) {
         .ok();
     says(cluster, &["runs a long script"]);
     explained(cluster, "was busy with a long script");
-    cluster.shell(&format!("plait kill {primary}/redis && plait start {primary}/redis")).ok();
+
+    // The advice for the killed Sentinel alone is `plait up`, which would wait for the script.
+    cluster.shell(&format!("plait kill {}/sentinel", if primary == "n1" { "n2" } else { "n1" })).ok();
+    let advice = wait::until("the script's advice comes first", WAIT_MAX, || {
+        let advice = cluster.status()["next"][0].as_str().unwrap_or_default().to_owned();
+        if advice.contains(&format!("kill {primary}/redis")) { Ok(advice) } else { Err(advice) }
+    });
+    cluster.shell(&advice[advice.find("plait ").expect("advice ends with a command")..]).ok();
 }
 
 fn a_long_write_set_is_named_as_the_cause(cluster: &Cluster) {

@@ -73,6 +73,11 @@ pub trait Provider: Sync {
         None
     }
 
+    /// A state of a node's server that may pass by itself. Until then, each start waits for it.
+    fn delay(&self, _ctx: &Context, _states: &States, _slot: Slot) -> Option<Finding> {
+        None
+    }
+
     /// The other defects that the servers' states show.
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding>;
 

@@ -115,9 +115,12 @@ fn of_service(
 impl Reading {
     pub fn of(ctx: &Context, states: &States, probes: &Probes) -> Reading {
         let providers = states.services.all();
-        let dead_ends = states.dead_ends(ctx, states.cluster.slots());
+        let mut blockers = states.dead_ends(ctx, states.cluster.slots());
+        for slot in states.cluster.slots() {
+            blockers.extend(providers.iter().filter_map(|provider| provider.delay(ctx, states, *slot)));
+        }
         let of_states = providers.iter().flat_map(|provider| provider.findings(ctx, states));
-        let all = dead_ends.iter().cloned().chain(of_probes(ctx, states, probes)).chain(of_states);
+        let all = blockers.iter().cloned().chain(of_probes(ctx, states, probes)).chain(of_states);
 
         let mut findings: Vec<Finding> = Vec::new();
         for finding in all.chain(findings::of_nodes(ctx, &states.accounts)) {
@@ -133,7 +136,7 @@ impl Reading {
         let has_defect = !states.is_whole() || services.iter().any(|it| it.level != Level::Good);
         let level = Level::of(services.iter().all(|it| it.available), has_defect);
 
-        let next = next_steps(ctx, states, level, dead_ends.len(), &findings);
+        let next = next_steps(ctx, states, level, blockers.len(), &findings);
         let (sentence, notice) = sentence::both(states, level, &services, &findings, next.first());
         Reading { level, sentence, notice, services, findings, next }
     }
@@ -144,20 +147,20 @@ impl Reading {
     }
 }
 
-/// A bootstrap restarts all, so it comes first. The first `dead_ends` findings must be mended before any start can succeed.
+/// A bootstrap restarts all, so it comes first. The first `blockers` findings must be mended before any start can succeed.
 /// The others need running servers.
 fn next_steps(
     ctx: &Context,
     states: &States,
     level: Level,
-    dead_ends: usize,
+    blockers: usize,
     findings: &[Finding],
 ) -> Vec<String> {
     let advice = |finding: &Finding| finding.next.clone().filter(|_| finding.serious);
-    let later = findings[dead_ends..].iter().filter_map(advice);
+    let later = findings[blockers..].iter().filter_map(advice);
     let (mut steps, later): (Vec<String>, Vec<String>) =
         later.partition(|next| next.ends_with(&ctx.command("bootstrap")));
-    steps.extend(findings[..dead_ends].iter().filter_map(advice).chain(states.mend(ctx)));
+    steps.extend(findings[..blockers].iter().filter_map(advice).chain(states.mend(ctx)));
 
     let (serving, slots) = (states.serving(), states.cluster.slots());
     if let Some(slot) = slots.iter().find(|slot| steps.is_empty() && !serving.contains(slot)) {

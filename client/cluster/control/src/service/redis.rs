@@ -28,11 +28,7 @@ fn primary(report: &Report) -> Option<Slot> {
 }
 
 fn restart(ctx: &Context, slot: Slot) -> String {
-    format!(
-        "{} && {}",
-        ctx.command(&format!("kill {slot}/redis")),
-        ctx.command(&format!("start {slot}/redis"))
-    )
+    ["heal", &format!("kill {slot}/redis"), "up"].map(|words| ctx.command(words)).join(" && ")
 }
 
 /// A server's digest of all its keys, values and times to live.
@@ -67,6 +63,19 @@ impl Provider for Redis {
         resp::probe(attempt, resp::door(attempt, node), used_bytes).await
     }
 
+    fn delay(&self, ctx: &Context, states: &States, slot: Slot) -> Option<Finding> {
+        let is_busy = states.report(Service::Cache)?.nodes[slot.at()].text.starts_with("BUSY");
+        is_busy.then(|| Finding {
+            about: "cache",
+            serious: true,
+            found: format!("Redis on {slot} runs a long script, and refuses other commands."),
+            next: Some(format!(
+                "wait for its end, or kill the server, which loses the unsaved keys unless a replica has taken over: {}",
+                restart(ctx, slot)
+            )),
+        })
+    }
+
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
         let Some(report) = states.report(Service::Cache) else { return Vec::new() };
         let of_server = |slot: Slot| {
@@ -74,27 +83,14 @@ impl Provider for Redis {
             if health.is_primary && health.is_out_of_memory() {
                 return Some(resp::full(ctx, health.number("used_memory").unwrap_or_default()));
             }
-            if health.text.starts_with("BUSY") {
-                let found = format!("Redis on {slot} runs a long script, and refuses other commands.");
-                return Some(Finding {
-                    about,
-                    serious,
-                    found,
-                    next: Some(format!(
-                        "wait for its end, or kill the server, which loses the unsaved keys unless a replica has taken over: {}",
-                        restart(ctx, slot)
-                    )),
-                });
-            }
             (health.fact("role") == "master" && !health.is_primary).then(|| {
                 let found = format!(
                     "Redis on {slot} is a second primary. The writes that it acknowledges will be lost."
                 );
-                let [heal, kill, up] =
-                    ["heal", &format!("kill {slot}/redis"), "up"].map(|words| ctx.command(words));
+                let [heal, up] = ["heal", "up"].map(|words| ctx.command(words));
                 // Under CLIENT PAUSE, the commands of the Sentinels wait too.
                 let next = match health.number("blocked_clients") {
-                    Some(1..) => format!("restart it as a replica: {heal} && {kill} && {up}"),
+                    Some(1..) => format!("restart it as a replica: {}", restart(ctx, slot)),
                     _ => format!("let the Sentinels make it a replica: {heal} && {up}"),
                 };
                 Finding { about, serious, found, next: Some(next) }
