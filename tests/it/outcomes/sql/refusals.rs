@@ -264,8 +264,10 @@ pub const BY_OTHER_SESSIONS: &[Refusal] = &[
     },
 ];
 
-/// The settings for [`BY_THE_BUDGET`]. A row may have 1/48 of the budget.
-pub const BUDGET: [(&str, &str); 1] = [("host.memory_bytes_max", "128MiB")];
+/// The settings for [`BY_THE_BUDGET`]. A row may have 2.8 MB.
+///
+/// A full share and a running checkpoint must fit below the ceiling together. Otherwise 1041 could come before 1114.
+pub const BUDGET: [(&str, &str); 1] = [("host.memory_bytes_max", "192MiB")];
 
 pub const BY_THE_BUDGET: &[Refusal] = &[
     Refusal {
@@ -288,7 +290,7 @@ pub const BY_THE_BUDGET: &[Refusal] = &[
 
 /// The settings for [`BY_SMALL_LIMITS`].
 pub const SMALL_LIMITS: [(&str, &str); 4] = [
-    BUDGET[0],
+    ("host.memory_bytes_max", "128MiB"),
     ("sql.memory_bytes_max", "0"),
     ("limits.store.writeset_bytes_max", "256KiB"),
     ("limits.proposals_max", "1"),
@@ -381,12 +383,9 @@ fn fill_share(_: &Cluster, admin: &mut Raw) {
     admin.ok("CREATE DATABASE ballast");
     admin.ok("CREATE TABLE ballast.t (id INT AUTO_INCREMENT PRIMARY KEY, body LONGBLOB)");
 
-    // A node may lack the memory to make a large row before the share is full.
-    let insert = |size| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))");
-    let refusal = (0..2000).find_map(|_| admin.query(&insert(1_000_000)).error());
-    assert!(matches!(refusal, Some(1041 | 1105 | 1114)), "{refusal:?}");
-
-    repeat_until_full(admin, |_| insert(20_000));
+    for size in [1_000_000, 20_000] {
+        repeat_until_full(admin, |_| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))"));
+    }
 }
 
 /// Creates wide tables without rows. Each node measures its own memory, so each must refuse one.
