@@ -204,6 +204,11 @@ fn the_directory_of_cf5ece9_makes_a_cluster_that_can_be_attached() {
     can_be_attached("cf5ece9");
 }
 
+#[test]
+fn the_directory_of_572db7e_makes_a_cluster_that_can_be_attached() {
+    can_be_attached("572db7e");
+}
+
 fn can_be_attached(commit: &str) {
     let mut it = Machines::of_release(commit);
     it.found();

@@ -24,6 +24,7 @@ const WITH_PLAYGROUND: Release = Release { commit: "33cc512", format: 9 };
 const WITH_SWEEP: Release = Release { commit: "9c9d5b9", format: 9 };
 const WITH_GRADES: Release = Release { commit: "c83cee4", format: 9 };
 const AS_A_SERVICE: Release = Release { commit: "cf5ece9", format: 9 };
+const WITH_SCENARIOS: Release = Release { commit: "572db7e", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -156,6 +157,11 @@ fn the_clusters_of_cf5ece9_open_whole() {
 }
 
 #[test]
+fn the_clusters_of_572db7e_open_whole() {
+    opens_whole(WITH_SCENARIOS);
+}
+
+#[test]
 fn the_backup_of_33cc512_is_restored_whole() {
     backup_is_restored_whole(WITH_PLAYGROUND);
 }
@@ -173,6 +179,11 @@ fn the_backup_of_c83cee4_is_restored_whole() {
 #[test]
 fn the_backup_of_cf5ece9_is_restored_whole() {
     backup_is_restored_whole(AS_A_SERVICE);
+}
+
+#[test]
+fn the_backup_of_572db7e_is_restored_whole() {
+    backup_is_restored_whole(WITH_SCENARIOS);
 }
 
 fn backup_is_restored_whole(release: Release) {
@@ -210,6 +221,11 @@ fn the_real_services_of_c83cee4_open_whole() {
 #[test]
 fn the_real_services_of_cf5ece9_open_whole() {
     real_services_open_whole(AS_A_SERVICE);
+}
+
+#[test]
+fn the_real_services_of_572db7e_open_whole() {
+    real_services_open_whole(WITH_SCENARIOS);
 }
 
 fn real_services_open_whole(release: Release) {

@@ -185,6 +185,12 @@ fn the_effects_of_cf5ece9_stay_accepted() {
     effects_stay_accepted("cf5ece9");
 }
 
+#[test]
+#[ignore = "nightly"]
+fn the_effects_of_572db7e_stay_accepted() {
+    effects_stay_accepted("572db7e");
+}
+
 /// Each program has another form of line in the file, which users keep in Git.
 fn effects_stay_accepted(commit: &str) {
     let Some(cluster) = start("sweep-released") else { return };
