@@ -24,7 +24,8 @@ use stories::Story;
 type Surface = BTreeSet<String>;
 
 const LIMIT: Duration = Duration::from_secs(300);
-const RELEASES: [&str; 8] = ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e"];
+const RELEASES: [&str; 8] =
+    ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e"];
 
 /// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
 const GONE: [&str; 4] = [

@@ -5,13 +5,16 @@
 //! on its own store. So these programs run the same transactions, and their histories can be compared.
 //! Invariant: the statements depend only on the random numbers and on the answers. An unknown outcome is
 //! never reported as a refusal.
-//! This crate does not handle sockets, time, or the judging of histories.
+//! This crate has no socket and no clock of its own, and does not judge histories.
 //!
 //! - [`Workload`] generates one [`Txn`] at a time; [`make`] creates a workload by name.
 //! - [`Run`] runs a transaction on one connection, statement by statement, until its [`End`].
 //! - [`Audit`] checks the answers as they arrive; [`History`] writes them as operations in Jepsen's format.
+//! - [`client`] is the interface that each of those programs implements, and [`buyers`] visit a whole shop through it.
 
 mod audit;
+pub mod buyers;
+pub mod client;
 mod history;
 mod keys;
 mod micro;
@@ -21,13 +24,14 @@ pub mod probes;
 mod run;
 mod settings;
 mod span;
+pub mod tasks;
 mod txn;
 mod workload;
 
 pub use audit::Audit;
 pub use history::{Counts, History};
-pub use outcome::{Answer, Outcome};
-pub use plait_base::Draws;
+pub use outcome::{Answer, Commit, OUTCOME_UNKNOWN, Outcome};
+pub use plait_base::{Draws, Slot};
 pub use run::{Cause, End, Next, Run, Session};
 pub use settings::{Choice, Isolation, Lock, Settings};
 pub use span::span;

@@ -1,10 +1,12 @@
-//! Derives the outcome of a transaction from the server's answers.
+//! The one rule by which every client derives *acknowledged*, *refused* or *unknown* from a server's answer.
 //!
 //! Invariant: the outcome is *no* only if the server said that nothing was done, or if no request that could
 //! change data was sent. Every other unconfirmed outcome is *unknown*.
 
 use crate::txn::Got;
+use plait_base::lexer::{Kind, Lexer};
 use plait_wire::resp;
+use serde::Serialize;
 
 /// The answer to a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -48,14 +50,40 @@ impl From<resp::Answer> for Answer {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+impl Answer {
+    /// The outcome of one request. `commit` matters only for an error of SQL.
+    pub fn outcome(&self, commit: Commit) -> Outcome {
+        match self {
+            Answer::Done(_) => Outcome::Yes,
+            Answer::Refused { code, .. } => Outcome::of_sql_error(*code, commit),
+            Answer::Declined(_) => Outcome::No,
+            Answer::Lost(_) => Outcome::Unknown,
+        }
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub enum Outcome {
+    #[serde(rename = "acknowledged")]
     Yes,
+    #[serde(rename = "refused")]
     No,
+    #[serde(rename = "unknown")]
     Unknown,
 }
 
 impl Outcome {
+    /// The outcome of a request that has got this MySQL error.
+    pub fn of_sql_error(code: u16, commit: Commit) -> Outcome {
+        let is_unknown = match commit {
+            Commit::Never => code == OUTCOME_UNKNOWN,
+            // The statement itself can be wrong in hundreds of ways, so this list names the failures of the server.
+            Commit::Implicit => interrupts(code),
+            Commit::Explicit => !DEFINITE.contains(&code),
+        };
+        if is_unknown { Outcome::Unknown } else { Outcome::No }
+    }
+
     /// The outcome as it appears in the `type` field of a completion in a history.
     pub fn word(self) -> &'static str {
         match self {
@@ -66,8 +94,63 @@ impl Outcome {
     }
 }
 
-/// Errors which prove that a COMMIT or an autocommit statement had no effect. After any other error, such as
-/// 1180 "error during COMMIT", 1053 "shutdown in progress" or 1105 "unknown error", the outcome is unknown.
+/// Says whether a request of SQL can commit anything.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Commit {
+    /// It only reads, or stays inside an open transaction.
+    Never,
+    /// It can commit by itself, as an autocommit statement, a CALL or a change of a definition does.
+    Implicit,
+    /// It is a COMMIT.
+    Explicit,
+}
+
+impl Commit {
+    /// Reads the first word of each statement of a request. Pass false if it is not known whether a transaction is open.
+    pub fn of(text: &str, is_in_transaction: bool) -> Commit {
+        let mut first_words = Vec::new();
+        let mut is_at_start = true;
+        for token in Lexer::new(text).filter(|token| !matches!(token.kind, Kind::Comment | Kind::Sign(b'(')))
+        {
+            let is_end = token.kind == Kind::Sign(b';');
+            if is_at_start && !is_end {
+                let word = text.get(token.start..token.end).unwrap_or_default();
+                first_words.push(word.to_ascii_uppercase());
+            }
+            is_at_start = is_end;
+        }
+
+        let never_commits = |word: &String| match word.as_str() {
+            "SELECT" | "SHOW" | "EXPLAIN" | "DESCRIBE" | "DESC" => true,
+            "INSERT" | "UPDATE" | "DELETE" | "REPLACE" | "WITH" | "DO" => is_in_transaction,
+            _ => false,
+        };
+        match &first_words[..] {
+            [word] if word == "COMMIT" => Commit::Explicit,
+            words if words.iter().all(never_commits) => Commit::Never,
+            _ => Commit::Implicit,
+        }
+    }
+}
+
+/// The error with which a server says that it does not know the outcome. Plait's nodes use no other for that.
+pub const OUTCOME_UNKNOWN: u16 = 1180;
+
+/// True for an error that can reach a statement after its commit.
+fn interrupts(code: u16) -> bool {
+    matches!(
+        code,
+        1026 | 1030 | 1598 // the storage engine or the binary log has failed
+        | 1053 // shutdown in progress
+        | 0 | 1105 // unknown error
+        | 1152 | 1154 | 1155 | 1157..=1161 | 1184 | 1927 // the connection is broken or killed
+        | OUTCOME_UNKNOWN | 1181 // error during COMMIT or ROLLBACK
+        | 1317 | 1969 | 3024 // the statement is killed, or over its time limit
+        | 2000..=2999 // a client library's own errors, which a proxy may pass on
+    )
+}
+
+/// Errors which prove that a COMMIT had no effect. After any other, its outcome is unknown.
 const DEFINITE: &[u16] = &[
     1020, // the row has changed since it was read (MariaDB with innodb_snapshot_isolation)
     1047, // the node has no majority; Galera reports this before it reads the statement
@@ -81,21 +164,49 @@ const DEFINITE: &[u16] = &[
     1644, // SIGNAL
 ];
 
-pub(crate) fn is_definite(code: u16) -> bool {
-    DEFINITE.contains(&code)
-}
-
 #[cfg(test)]
 mod tests {
-    use super::is_definite;
+    use super::*;
 
     #[test]
-    fn an_error_at_commit_that_leaves_it_open_is_no_refusal() {
-        for code in [1180, 1053, 1317, 1105, 1158, 1927, 2013, 0] {
-            assert!(!is_definite(code), "{code}");
+    fn an_error_that_leaves_a_commit_open_is_no_refusal() {
+        for commit in [Commit::Implicit, Commit::Explicit] {
+            for code in [1180, 1053, 1317, 1105, 1158, 1927, 2013, 0] {
+                assert_eq!(Outcome::of_sql_error(code, commit), Outcome::Unknown, "{code}, {commit:?}");
+            }
+            for code in [1213, 1205, 1047, 1062] {
+                assert_eq!(Outcome::of_sql_error(code, commit), Outcome::No, "{code}, {commit:?}");
+            }
         }
-        for code in [1213, 1205, 1047, 1062] {
-            assert!(is_definite(code), "{code}");
+    }
+
+    #[test]
+    fn the_more_surely_a_request_commits_the_more_errors_leave_it_unknown() {
+        for code in 0..=u16::MAX {
+            let is_unknown = [Commit::Never, Commit::Implicit, Commit::Explicit]
+                .map(|commit| Outcome::of_sql_error(code, commit) == Outcome::Unknown);
+            assert!(is_unknown.is_sorted(), "{code}");
+            assert_eq!(is_unknown[0], code == 1180, "{code}");
+        }
+    }
+
+    #[test]
+    fn a_request_can_commit_unless_each_of_its_statements_cannot() {
+        use Commit::{Explicit, Implicit, Never};
+        for (text, outside, inside) in [
+            ("COMMIT", Explicit, Explicit),
+            (" /* now */ commit work; -- done", Explicit, Explicit),
+            ("(SELECT 'COMMIT'); SHOW TABLES", Never, Never),
+            ("SELECT ';COMMIT' AS é", Never, Never),
+            ("insert into t values (1)", Implicit, Never),
+            ("UPDATE t SET n = 1; COMMIT", Implicit, Implicit),
+            ("/*!COMMIT*/", Implicit, Implicit),
+            ("CALL pay()", Implicit, Implicit),
+            ("DROP TABLE t", Implicit, Implicit),
+            ("BEGIN", Implicit, Implicit),
+            ("SET autocommit = 1", Implicit, Implicit),
+        ] {
+            assert_eq!([false, true].map(|is_open| Commit::of(text, is_open)), [outside, inside], "{text}");
         }
     }
 }

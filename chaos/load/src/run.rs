@@ -7,7 +7,7 @@
 //!                                           └─ refused ─▶ ROLLBACK ─▶ no
 //! ```
 
-use crate::outcome::{Answer, Outcome, is_definite};
+use crate::outcome::{Answer, Commit, Outcome};
 use crate::settings::Isolation;
 use crate::txn::{Begin, Do, Got, Txn};
 use serde_json::Value;
@@ -128,8 +128,7 @@ impl Run {
             }
             (State::Committing, Some(Answer::Done(_))) => Next::End(self.yes()),
             (State::Committing, Some(Answer::Refused { code, text })) => {
-                let known = self.txn.reads_only || is_definite(code);
-                let outcome = if known { Outcome::No } else { Outcome::Unknown };
+                let outcome = self.outcome_of(code, Commit::Explicit);
                 // Galera may refuse a COMMIT and leave the transaction open.
                 self.undo(self.end(outcome, Some(text), Some(Cause::Refused(code)), true))
             }
@@ -186,9 +185,17 @@ impl Run {
             // committed.
             return self.undo(self.end(Outcome::No, Some(text), Some(Cause::Refused(code)), true));
         }
-        let known = self.txn.reads_only || (is_definite(code) && !self.done_one);
-        let outcome = if known { Outcome::No } else { Outcome::Unknown };
+        let outcome = self.outcome_of(code, Commit::Implicit);
         Next::End(self.end(outcome, Some(text), Some(Cause::Refused(code)), true))
+    }
+
+    /// The outcome of the whole transaction, after an error of a statement that can commit.
+    fn outcome_of(&self, code: u16, commit: Commit) -> Outcome {
+        match (self.txn.reads_only, self.done_one) {
+            (true, _) => Outcome::No,
+            (false, true) => Outcome::Unknown,
+            (false, false) => Outcome::of_sql_error(code, commit),
+        }
     }
 
     fn undo(&mut self, end: End) -> Next {

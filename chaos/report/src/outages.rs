@@ -30,6 +30,16 @@ fn longest_gap(times: &[f64], fault: &Value) -> Option<f64> {
     Some((longest * 1e3).round() / 1e3)
 }
 
+/// The outage of the fault that began at this time, in ms. A trial notes a fault a little earlier than the supervisor does.
+pub fn of_fault_at(data: &Value, from_ms: f64) -> Option<f64> {
+    const APART_MS_MAX: f64 = 1000.0;
+    let apart = |fault: &Value| (fault["from_ms"].as_f64().unwrap_or(f64::INFINITY) - from_ms).abs();
+
+    let nearest = list(data, "faults").min_by(|a, b| apart(a).total_cmp(&apart(b)))?;
+    let outage = list(data, "outages").find(|outage| outage["fault"] == nearest["id"])?;
+    outage["longest_ms"].as_f64().filter(|_| apart(nearest) <= APART_MS_MAX)
+}
+
 /// One outage for each fault. `None` if the data has its own outages, or lacks operations.
 pub fn measure(data: &Value) -> Option<Value> {
     let lacks_operations = data["left_out"]["operations"].as_u64().is_some_and(|count| count > 0);

@@ -1,6 +1,6 @@
 //! Adds sentences to a report's data: one for each event, and the story of each fault.
 
-use plait_story::{Answers, Event, Incident, Kind};
+use plait_story::{Answers, Counts, Event, Incident, Kind, Witness};
 use serde_json::{Value, json};
 
 /// Number of faults whose stories are told, from the first on.
@@ -43,17 +43,26 @@ fn incident(fault: &Value) -> Incident {
     }
 }
 
-/// Counts the operations that began while a fault stood.
+/// Counts the operations that began while a fault stood, and finds the longest pause between them.
 fn answers(data: &Value, fault: &Incident) -> Answers {
     let during = fault.from_us..=fault.to_us.unwrap_or(u64::MAX);
     let began =
         || list(data, "operations").filter(|op| us(&op["from_ms"]).is_some_and(|at| during.contains(&at)));
     let count = |outcome: &str| began().filter(|op| op["outcome"] == outcome).count() as u64;
+    let has_all = data["left_out"]["operations"].as_u64().unwrap_or_default() == 0;
+    let counts = Counts { acknowledged: count("ok"), refused: count("fail"), unknown: count("info") };
+
+    let witness = match list(data, "operations").next().and_then(|op| op["f"].as_str()) {
+        _ if data["verdicts"][0]["workload"] != "buyers" => Witness::Operations,
+        Some("page") => Witness::Pages,
+        _ => Witness::Orders,
+    };
     Answers {
-        confirmed: count("ok"),
-        refused: count("fail"),
-        unknown: count("info"),
+        witness,
+        counts: has_all.then_some(counts),
+        pause_us: crate::outages::of_fault_at(data, fault.from_us as f64 / 1e3).map(|ms| (ms * 1e3) as u64),
         valid: data["verdict"] == "valid",
+        ..Answers::default()
     }
 }
 
@@ -63,10 +72,13 @@ pub fn add(data: &mut Value) {
     }
     let mut events: Vec<Event> = list(data, "events").map(event).collect();
     events.sort_by_key(|event| event.wall_us);
-    let has_all = data["left_out"]["operations"].as_u64().unwrap_or_default() == 0;
+    if let Some(outages) = crate::outages::measure(data) {
+        data["outages"] = outages;
+    }
+
     if data["source"] != "simulated" {
         // On real processes, the supervisor has recorded the faults with their real times.
-        let mut stories = plait_story::stories_with(&events, &|fault| has_all.then(|| answers(data, fault)));
+        let mut stories = plait_story::stories_with(&events, &|fault| Some(answers(data, fault)));
         stories.truncate(STORIES_MAX);
         data["stories"] = json!(stories);
         return;
@@ -81,7 +93,7 @@ pub fn add(data: &mut Value) {
     let causes: Vec<Incident> =
         list(data, "faults").filter(|fault| fault["needed"] == true).map(incident).collect();
     let tell = |at: usize| {
-        let mut story = plait_story::tell(&faults, at, &events, has_all.then(|| answers(data, &faults[at])));
+        let mut story = plait_story::tell(&faults, at, &events, Some(answers(data, &faults[at])));
         if causes.contains(&faults[at]) {
             story.safe =
                 vec!["This run breaks a guarantee. The same run without this fault breaks none.".to_owned()];

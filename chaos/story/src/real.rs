@@ -2,7 +2,7 @@
 
 use crate::event::Event;
 use crate::incident::Incident;
-use crate::tell::{Answers, RECOVERY_US, Story, between, span};
+use crate::tell::{RECOVERY_US, Story, between, span};
 
 /// The name of the events that the keepers of the real servers write.
 pub const EVENT: &str = "server_changed";
@@ -68,13 +68,7 @@ fn losses(events: &[Event]) -> Vec<String> {
 }
 
 /// Fills the story of a server's own fault or trouble with the events until it has recovered, or the next fault begins.
-pub(crate) fn retell(
-    mut story: Story,
-    server: &str,
-    all: &[Incident],
-    events: &[Event],
-    answers: Option<Answers>,
-) -> Story {
+pub(crate) fn retell(mut story: Story, all: &[Incident], events: &[Event]) -> Story {
     let end = story.to_us.unwrap_or(u64::MAX);
     let next =
         all.iter().map(|it| it.from_us).find(|us| *us > story.from_us && *us >= end).unwrap_or(u64::MAX);
@@ -95,10 +89,6 @@ pub(crate) fn retell(
     };
     story.noticed =
         own.iter().filter(|event| event.name == "front_door_moved").take(SENTENCES_MAX).map(moved).collect();
-    story.noticed.push(answers.map_or_else(
-        || format!("{server} does not record what its clients got; plait load shop measures that."),
-        |answers| answers.sentence(),
-    ));
 
     story.safe = losses(own);
     story.safe.push(NO_PROMISE.to_owned());
@@ -115,6 +105,10 @@ pub(crate) fn add(mut story: Story, all: &[Event], own: &[Event]) -> Story {
     if !all.iter().any(|event| event.name == EVENT) {
         return story;
     }
+    // The real servers have no leader, so that sentence belongs with those on Plait's own nodes.
+    let leader = story.happened.extract_if(.., |it| it.ends_with(" was the leader."));
+    story.concluded.splice(0..0, leader);
+
     let has_redis = all.iter().any(|event| event.name == EVENT && event.fact("server") == "Redis");
     for part in [&mut story.concluded, &mut story.noticed, &mut story.safe] {
         let (doors, mut own): (Vec<String>, Vec<String>) =

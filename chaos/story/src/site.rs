@@ -1,7 +1,6 @@
 //! Tells the stories of faults of the site's units.
 //!
-//! The site records what was done to a unit, but not the requests of visitors. So these stories say only what follows
-//! from the units that were out.
+//! The events say what was done to a unit. These stories add what follows from the units that were out.
 
 use crate::event::Event;
 use crate::incident::{Incident, Kind, NODES, list, word_of};
@@ -65,8 +64,6 @@ pub(crate) fn tell(it: &Incident, earlier: &[Incident]) -> Story {
     let is_out = |name: &&str| beside.iter().chain([&it]).any(|fault| fault.on == *name);
     let level =
         PAIRS.iter().find(|(pair, _)| pair.contains(&it.nodes[0].as_str()) && pair.iter().all(is_out));
-    let noticed =
-        level.map_or("The requests of visitors are not recorded; plait site drill measures them.", |it| it.1);
     Story {
         kind: it.kind,
         title: it.say.clone(),
@@ -75,7 +72,7 @@ pub(crate) fn tell(it: &Incident, earlier: &[Incident]) -> Story {
         to_us: it.to_us,
         happened,
         concluded: Vec::new(),
-        noticed: vec![noticed.to_owned()],
+        noticed: level.iter().map(|(_, outage)| (*outage).to_owned()).collect(),
         safe: vec![
             "A unit of the site has no vote, and no copy of the database, the cache or the files.".to_owned(),
         ],

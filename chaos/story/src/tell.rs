@@ -1,5 +1,6 @@
 //! Writes the story of one fault from the events around it.
 
+use crate::clients::Answers;
 use crate::event::Event;
 use crate::incident::{Incident, Kind, NODES, list};
 use serde::Serialize;
@@ -10,25 +11,6 @@ pub(crate) const RECOVERY_US: u64 = 60_000_000;
 const NOTICES_US: u64 = 2_000_000;
 /// A node reports its refusals up to this much later, in microseconds.
 const COUNTS_LATE_US: u64 = 1_200_000;
-
-/// The answers that the clients of a recorded run got while a fault stood.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
-pub struct Answers {
-    pub confirmed: u64,
-    pub refused: u64,
-    pub unknown: u64,
-    /// True if the run was judged valid. Only then may a story say that it was safe.
-    pub valid: bool,
-}
-
-impl Answers {
-    pub(crate) fn sentence(self) -> String {
-        let Answers { confirmed, refused, unknown, .. } = self;
-        format!(
-            "Of the operations in that time, {confirmed} were acknowledged, {refused} refused, and {unknown} had no known outcome."
-        )
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Story {
@@ -112,8 +94,8 @@ struct Scene<'a> {
     leader: Option<&'a str>,
 }
 
-/// Tells the story of `incidents[at]`. Both lists must be sorted by time. Without `answers`, the story has what the
-/// nodes have recorded about their clients.
+/// Tells the story of `incidents[at]`. Both lists must be sorted by time. Unless a load has counted its
+/// `answers`, the story also has the refusals that the nodes have recorded.
 pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option<Answers>) -> Story {
     let it = &incidents[at];
     let next =
@@ -152,17 +134,22 @@ pub fn tell(incidents: &[Incident], at: usize, events: &[Event], answers: Option
         happened: scene.happened(&title),
         concluded: [scene.concluded(), scene.recovery()].concat(),
         noticed: match it.kind {
-            Kind::Aimed => [crate::aimed::noticed(it, events)]
-                .into_iter()
-                .chain(answers.map(Answers::sentence))
-                .collect(),
-            _ => scene.noticed(answers),
+            Kind::Aimed => vec![crate::aimed::noticed(it, events)],
+            _ => scene.noticed(Answers::are_complete(answers)),
         },
         safe: scene.safe(answers),
         title,
     };
     let until = later.last().map_or(end, |event| event.wall_us + 1).min(next(0));
-    crate::real::add(story, events, between(events, it.from_us, until))
+    let mut story = crate::real::add(story, events, between(events, it.from_us, until));
+
+    // The proxy itself has recorded the one client of an aimed fault.
+    if it.kind != Kind::Aimed {
+        story.noticed.splice(0..0, Answers::sentences(answers));
+    } else if Answers::are_complete(answers) {
+        story.noticed.extend(Answers::sentences(answers));
+    }
+    story
 }
 
 impl Scene<'_> {
@@ -272,12 +259,14 @@ impl Scene<'_> {
         all.extend(
             gave_up.map(|e| (e.wall_us, format!("After {}, {} gave up the lead.", self.since(e), e.who))),
         );
-        let primary = named(during, "cache_primary").next_back();
-        all.extend(
-            primary.map(|e| {
-                (e.wall_us, format!("After {}, {} became the cache's primary.", self.since(e), e.who))
-            }),
-        );
+        if let Some(e) = named(during, "cache_primary").next_back() {
+            // A new leader acknowledges nothing until all older leases have expired, and becomes the primary at that time.
+            let waited = if self.hits_leader() { "the old leases had expired, and " } else { "" };
+            all.push((
+                e.wall_us,
+                format!("After {}, {waited}{} became the cache's primary.", self.since(e), e.who),
+            ));
+        }
         all.sort_by_key(|(us, _)| *us);
         all.into_iter().map(|(_, text)| text).collect()
     }
@@ -326,20 +315,13 @@ impl Scene<'_> {
         named(self.during, "cache_writes_lost").chain(named(self.after, "cache_writes_lost")).collect()
     }
 
-    fn noticed(&self, answers: Option<Answers>) -> Vec<String> {
+    /// `has_counts` is true if a load has counted its own answers.
+    fn noticed(&self, has_counts: bool) -> Vec<String> {
         let mut all = Vec::new();
-        // A new leader confirms nothing until all older leases have expired. It becomes the cache's primary at that time.
-        let confirms = named(self.during, "cache_primary").next().filter(|_| self.hits_leader());
         if self.left().len() < 2 {
             all.push(
                 "Without a majority, no write to the database or the files could be acknowledged.".to_owned(),
             );
-        } else if let Some(e) = confirms {
-            all.push(format!(
-                "Writes waited for about {}, because {} acknowledged none until the old leases had expired.",
-                self.since(e),
-                e.who
-            ));
         }
         let mut doors = named(self.during, "front_door_moved");
         if let Some(e) = doors.rfind(|e| e.fact("door").starts_with("SQL") && e.fact("to") != "none") {
@@ -349,8 +331,7 @@ impl Scene<'_> {
                 e.fact("to")
             ));
         }
-        all.extend(answers.map(Answers::sentence));
-        for node in NODES.into_iter().filter(|_| answers.is_none()) {
+        for node in NODES.into_iter().filter(|_| !has_counts) {
             let counts = || named(self.reports, "clients_turned_away").filter(|e| e.who == node);
             let sum = |name: &str| counts().filter_map(|e| e.fact(name).parse::<u64>().ok()).sum::<u64>();
             all.extend(match (sum("refused"), sum("unknown")) {
@@ -371,13 +352,13 @@ impl Scene<'_> {
             all.push(format!("{} had to undo {writes} of the cache.", e.who));
         }
         let is_ended = self.during.iter().any(|event| self.it.has_ended(event));
-        if (is_ended || matches!(self.it.kind, Kind::Down | Kind::PowerOff)) && answers.is_none() {
+        if (is_ended || matches!(self.it.kind, Kind::Down | Kind::PowerOff)) && !has_counts {
             all.push(format!(
                 "Clients that were connected to {} lost their connections.",
                 list(&self.it.nodes)
             ));
         }
-        if all.is_empty() {
+        if all.is_empty() && !has_counts {
             all.push("No node recorded a refused request.".to_owned());
         }
         all

@@ -41,14 +41,14 @@ fn a_cut_of_the_leader_is_a_few_sentences() {
             "After 0.21 s, n1 had no lease any more. It may have missed writes since then, so it did not serve.",
             "After 0.35 s, n2 was elected leader for term 2, and n3 followed it.",
             "After 0.46 s, n1 gave up the lead.",
-            "After 0.68 s, n2 became the cache's primary.",
+            "After 0.68 s, the old leases had expired, and n2 became the cache's primary.",
             "10 ms after the fault had ended, n1 had caught up and served again.",
         ]
     );
     assert_eq!(
         story.noticed,
         [
-            "Writes waited for about 0.68 s, because n2 acknowledged none until the old leases had expired.",
+            "No load ran and no health check asked, so nobody measured a wait.",
             "n1 refused 3 requests, and could not tell the outcome of 1 write.",
             "n1 had to undo 35 acknowledged writes of the cache.",
         ]
@@ -218,7 +218,7 @@ fn a_unit_of_the_site_has_a_story_of_its_own() {
             ("n3 was killed", started)
         ]
     );
-    let outages: Vec<bool> = all.iter().map(|story| story.noticed[0].starts_with("No balancer")).collect();
+    let outages: Vec<bool> = all.iter().map(|story| story.noticed.concat().contains("No balancer")).collect();
     assert_eq!(outages, [false, true, false, false]);
     assert_eq!(incidents(&events).len(), 1, "a unit is no node");
 }
@@ -234,4 +234,61 @@ fn each_aimed_fault_says_what_its_own_client_noticed() {
     ));
     assert_eq!(all[0].noticed, ["The request `COMMIT` was done, and its client was not told."]);
     assert_eq!(all[1].noticed, ["No such request came, so no client noticed anything."]);
+}
+
+fn observation(witness: Witness, [from_ms, to_ms]: [u64; 2], acknowledged: u64) -> Observation {
+    let counts = Counts { acknowledged, refused: u64::from(acknowledged == 0), unknown: 0 };
+    Observation { witness, from_us: from_ms * 1000, to_us: to_ms * 1000, counts, ..Observation::default() }
+}
+
+const GALERA_KILLED: &str = "
+    0 n1 elected term=1
+    1000 n1 killed
+    1300 n2 elected term=2
+    1600 n2 cache_primary term=2
+    7000 n2 server_changed server=Galera text=is Synced, Primary with 2 of 3
+    20000 n2 killed";
+
+#[test]
+fn the_pause_is_that_of_the_buyers_whatever_the_nodes_say() {
+    let orders = |span: [u64; 2], acknowledged: u64, pause_ms: [u64; 2]| Observation {
+        pause_us: Some(pause_ms.map(|ms| ms * 1000)),
+        nodes: [false, acknowledged > 0, acknowledged > 0],
+        ..observation(Witness::Orders, span, acknowledged)
+    };
+    let observations = [
+        observation(Witness::HealthCheck, [1100, 1200], 1),
+        orders([1000, 4000], 0, [950, 4000]),
+        orders([4000, 8000], 60, [950, 7100]),
+        orders([20_000, 40_000], 0, [19_950, 40_000]),
+    ];
+
+    let [first, second] = &observed_stories(&events(GALERA_KILLED), &observations)[..] else { panic!() };
+    assert_eq!(
+        first.noticed,
+        [
+            "The longest time without an acknowledged order was 6.15 s.",
+            "Of the buyers' orders in that time, 60 were acknowledged, 1 refused, and 0 had no known outcome.",
+            "The shop sold on n2 and n3.",
+        ]
+    );
+    assert!(!first.happened.concat().contains("leader"), "{first:?}");
+    assert_eq!(second.noticed[0], "The longest time without an acknowledged order was 20 s.");
+}
+
+#[test]
+fn without_a_load_the_health_checks_say_how_long_they_waited() {
+    let check = |span, acknowledged| observation(Witness::HealthCheck, span, acknowledged);
+    let observations =
+        [check([1100, 3100], 0), check([3200, 5200], 0), check([5300, 7100], 1), check([8100, 8110], 1)];
+
+    let stories = observed_stories(&events(GALERA_KILLED), &observations);
+    assert_eq!(
+        stories[0].noticed[..2],
+        [
+            "No load ran. 4 health checks tried to write, from 0.10 s after the fault on.",
+            "2 succeeded, and the longest wait was 6.00 s."
+        ]
+    );
+    assert!(stories[1].noticed[0].contains("nobody measured"), "{:?}", stories[1]);
 }

@@ -4,6 +4,7 @@ pub(crate) mod aim;
 pub mod attach;
 pub mod backup;
 pub mod bootstrap;
+pub mod buyers;
 pub mod cache;
 pub mod chaos;
 pub mod compare;

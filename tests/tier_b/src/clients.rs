@@ -4,7 +4,8 @@ use crate::load::Load;
 use crate::run::NODES;
 use crate::{cache, files, grpc, mysql};
 use plait_base::Draws;
-use plait_load::{Answer, Begin, End, Next, Outcome, Run, Service, Session, Txn};
+use plait_load::client::Connection as _;
+use plait_load::{Answer, Begin, End, Outcome, Service, Session, Txn};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -41,7 +42,9 @@ impl Connection {
             Protocol::Files => Connection::Files(files::Connection::open(node).await?.into()),
         })
     }
+}
 
+impl plait_load::client::Connection for Connection {
     async fn ask(&mut self, text: &str) -> Answer {
         let answer = async {
             match self {
@@ -129,15 +132,9 @@ impl Client {
         };
 
         self.load.borrow_mut().invoke(self.number, node, &txn);
-        let mut run = Run::new(txn);
-        let mut answer = None;
-        let end = loop {
-            match run.next(&mut session, answer) {
-                Next::Send(text) => answer = Some(connection.ask(&text).await),
-                Next::End(end) => break end,
-            }
-        };
-        self.load.borrow_mut().complete(self.number, run.txn(), &end);
+        let reads_only = txn.reads_only;
+        let end = connection.transact(&mut session, txn, async |_| {}).await;
+        self.load.borrow_mut().complete(self.number, reads_only, &end);
 
         if end.reusable {
             self.idle.insert((node, protocol), (connection, session));

@@ -51,10 +51,10 @@ impl Load {
         self.lines.push(self.history.invoke(now_ns(), client, NODES[node], txn));
     }
 
-    pub fn complete(&mut self, client: usize, txn: &Txn, end: &End) {
+    pub fn complete(&mut self, client: usize, reads_only: bool, end: &End) {
         self.lines.push(self.history.complete(now_ns(), client, end));
 
-        if txn.reads_only {
+        if reads_only {
             self.reads += u64::from(end.outcome == Outcome::Yes);
         } else if let Some(audit) = &mut self.audit {
             audit.note(end);

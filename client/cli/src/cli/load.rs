@@ -20,6 +20,8 @@ pub struct LoadArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum LoadVerb {
+    /// Let buyers look at pages, fill carts and order, through a CDN and balancers; the console shows them
+    Buyers(verb::buyers::BuyersArgs),
     /// Move money between accounts; the total must never change
     Bank {
         #[command(flatten)]

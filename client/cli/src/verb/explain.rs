@@ -3,9 +3,9 @@
 use crate::cli::Ctx;
 use crate::say;
 use plait_control::cluster::Cluster;
-use plait_control::events;
 use plait_control::fail::Res;
 use plait_control::health::{self, Level};
+use plait_control::{clients, events};
 use plait_story::{Story, time_of_day};
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ fn show(ctx: &Ctx, since: Option<Duration>, faults: usize, present: Option<Prese
     Cluster::load(&ctx.place)?;
     super::attach::note_if_detached(ctx);
     let since_us = since.map_or(0, |since| events::now_us().saturating_sub(since.as_micros() as u64));
-    let mut stories = events::stories(&ctx.place, &events::read(&ctx.place, 0));
+    let mut stories = events::stories(&ctx.place, &events::read(&ctx.place, 0), &clients::read(&ctx.place));
     stories.retain(|story| story.from_us >= since_us);
     let older = stories.len().saturating_sub(faults);
     stories.drain(..older);

@@ -10,6 +10,7 @@ pub async fn run(ctx: &Ctx, verb: &LoadVerb) -> Res<ExitCode> {
     let (work, args) = match verb {
         LoadVerb::Bank { load, accounts } => (Work::Bank { accounts: *accounts }, load),
         LoadVerb::Counter { load, counters } => (Work::Counter { counters: *counters }, load),
+        LoadVerb::Buyers(args) => return super::buyers::run(ctx, args).await,
         LoadVerb::Shop(args) => return super::shop::run(ctx, args).await,
     };
     let (ended, held) = load::load(&ctx.control(), work, args.span, args.clients, args.rate).await?;

@@ -8,8 +8,9 @@ use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, Ask, Deed, Work};
 use serde_json::Value;
 
-/// The load runs until it is ended, but at most for an hour.
-const LOAD: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
+/// A load runs until it is ended, but at most for an hour.
+const BUYERS: Work = Work::Buyers { span_ms: 3_600_000, rate: 20, has_one_writer: false };
+const SHOP: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
 const NODE_FAULTS: [&str; 8] =
     ["cut", "kill", "stop", "pause", "power-off", "clock", "full-disk", "slow-disk"];
 const LINK_FAULTS: [&str; 3] = ["slow", "cut", "drop"];
@@ -25,13 +26,18 @@ enum Action {
     Unit(Deed, String),
     /// Heals all faults, and starts or resumes all nodes and all units of the site.
     Mend,
-    Load,
+    Load(Work),
     EndLoad,
 }
 
 /// The name of each button, with its action. The name of a fault is its command.
 fn all() -> Vec<(String, Action)> {
-    let plain = [("mend", Action::Mend), ("load", Action::Load), ("end-load", Action::EndLoad)];
+    let plain = [
+        ("mend", Action::Mend),
+        ("load buyers", Action::Load(BUYERS)),
+        ("load", Action::Load(SHOP)),
+        ("end-load", Action::EndLoad),
+    ];
     let mut all: Vec<(String, Action)> = plain.map(|(name, action)| (name.to_owned(), action)).into();
     let mut faults = vec!["power-off site".to_owned()];
     for slot in Slot::ALL {
@@ -69,7 +75,7 @@ impl Action {
             Action::Unit(Deed::Resume, name) => format!("resume {name}"),
             Action::Unit(_, name) => format!("start {name}"),
             Action::Mend => "heal --all".to_owned(),
-            Action::Load => LOAD.words().join(" "),
+            Action::Load(work) => work.words().join(" "),
             Action::EndLoad => "jobs cancel".to_owned(),
         })
     }
@@ -85,8 +91,8 @@ impl Action {
                 mend::everything(ctx).await?;
                 return Ok("no fault is active, and all nodes run".to_owned());
             }
-            Action::Load => {
-                let job = talk::deed(&ctx.place, &Ask::Run { work: LOAD }, talk::ANSWER_MAX).await?.text;
+            Action::Load(work) => {
+                let job = talk::deed(&ctx.place, &Ask::Run { work }, talk::ANSWER_MAX).await?.text;
                 return Ok(format!("it runs as the job {job}"));
             }
             Action::EndLoad => {
@@ -106,7 +112,7 @@ pub fn commands(ctx: &Context) -> Value {
         UNIT_VERBS.into_iter().filter_map(|verb| Some((format!("{verb} UNIT"), on_unit(verb, "UNIT")?)));
     let is_attached = ctx.place.is_attached();
     let works =
-        |(_, action): &(String, Action)| !is_attached || matches!(action, Action::Load | Action::EndLoad);
+        |(_, action): &(String, Action)| !is_attached || matches!(action, Action::Load(_) | Action::EndLoad);
     all()
         .into_iter()
         .chain([heal])

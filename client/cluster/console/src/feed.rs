@@ -4,6 +4,7 @@
 //! [`Cursor`] with one key for each file. The keys come from the files, so a cursor stays valid when the console
 //! restarts: the reader misses no event, and gets none twice.
 
+use plait_control::clients::{self, Observation, Witness};
 use plait_control::events::{self, Event};
 use plait_control::home::Place;
 use plait_control::slot::Slot;
@@ -12,9 +13,14 @@ use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 const EVENTS_MAX: usize = 2000;
 const STORIES_MAX: usize = 40;
+/// About an hour of a load.
+const OBSERVATIONS_MAX: usize = 20_000;
+/// New observations alone change the stories at most this often.
+const RETELL_EVERY: Duration = Duration::from_secs(1);
 
 /// The time of an event and its position in its node.
 type Key = (u64, u64);
@@ -69,10 +75,35 @@ pub struct Feed {
     events: VecDeque<Event>,
     /// The stories as a JSON list.
     stories: Option<Arc<str>>,
+    told: Option<Instant>,
+    /// The clients' record, sorted by the ends, and the bytes of its file that were read.
+    observations: Vec<Observation>,
+    observed_bytes: Option<u64>,
+    has_untold_observations: bool,
 }
 
 impl Feed {
-    /// Reads what was written since the last call.
+    /// Reads the clients' new observations, and returns them as one. Those of a load are preferred to the health checks.
+    pub fn observe(&mut self, place: &Place) -> Option<Observation> {
+        let file = clients::file(place);
+        let Some(read) = &mut self.observed_bytes else {
+            self.observed_bytes = Some(file.metadata().map_or(0, |meta| meta.len()));
+            self.observations = clients::read(place);
+            return None;
+        };
+
+        let new = clients::parse(tail::grown(&file, read).iter().map(String::as_str));
+        self.has_untold_observations |= !new.is_empty();
+        self.observations.extend(&new);
+        self.observations.sort_by_key(|observation| observation.to_us);
+        self.observations.drain(..self.observations.len().saturating_sub(OBSERVATIONS_MAX));
+
+        let (checks, of_loads): (Vec<_>, Vec<_>) =
+            new.into_iter().partition(|it| it.witness == Witness::HealthCheck);
+        if of_loads.is_empty() { checks } else { of_loads }.into_iter().reduce(Observation::joined)
+    }
+
+    /// Reads the events that were written since the last call.
     pub fn look(&mut self, place: &Place) {
         let paths = events::files(place);
         let now: Vec<(u64, u64)> =
@@ -99,13 +130,18 @@ impl Feed {
             None => (new, self.files) = (events::read(place, 0), Some(now)),
         }
         new.retain(|event| self.cursor.pass(event));
-        if new.is_empty() && self.stories.is_some() {
+        let is_due =
+            self.has_untold_observations && self.told.is_some_and(|told| told.elapsed() >= RETELL_EVERY);
+        if new.is_empty() && self.stories.is_some() && !is_due {
             return;
         }
+        self.told = Some(Instant::now());
+        self.has_untold_observations = false;
+
         self.events.extend(new.drain(new.len().saturating_sub(EVENTS_MAX)..));
         self.events.drain(..self.events.len().saturating_sub(EVENTS_MAX));
         self.events.make_contiguous().sort_by_key(|event| event.wall_us);
-        let stories = events::stories(place, self.events.make_contiguous());
+        let stories = events::stories(place, self.events.make_contiguous(), &self.observations);
         self.stories = Some(json!(stories[stories.len().saturating_sub(STORIES_MAX)..]).to_string().into());
     }
 

@@ -1,5 +1,6 @@
 //! The frames of the recent past, within a bound on their memory.
 
+use plait_control::clients::Observation;
 use serde_json::{Value, json};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -18,6 +19,8 @@ pub struct Point {
     pub rates: [f32; 4],
     /// Median and 99th percentile of the commits, in milliseconds. `None` if there was no commit.
     pub latency: Option<[f32; 2]>,
+    /// The answers that a load has got since the last frame, or else those of the health checks.
+    pub clients: Option<Observation>,
 }
 
 /// What the page shows at one moment.
@@ -26,15 +29,19 @@ pub struct Frame {
     /// Milliseconds since 1970.
     pub at: u64,
     pub point: Point,
-    /// The nodes and links, and the newest writes, as JSON. Frames share a text that has not changed.
+    /// The nodes and links, the newest writes, and the buyers, as JSON. Frames share a text that has not changed.
     pub cluster: Arc<str>,
     pub log: Arc<str>,
+    pub shop: Arc<str>,
 }
 
 impl Frame {
     pub fn point(&self) -> Value {
         let round = |n: f32| (f64::from(n) * 100.0).round() / 100.0;
-        json!({ "at": self.at, "rates": self.point.rates.map(|n| n.round() as u32), "latency": self.point.latency.map(|both| both.map(round)) })
+        json!({
+            "at": self.at, "rates": self.point.rates.map(|n| n.round() as u32),
+            "latency": self.point.latency.map(|both| both.map(round)), "clients": self.point.clients,
+        })
     }
 
     /// The frame as JSON, without the parts that it shares with the frame `before`.
@@ -44,10 +51,11 @@ impl Frame {
             _ => format!(",\"{name}\":{}", text(self)),
         };
         format!(
-            "{{\"point\":{}{}{}}}",
+            "{{\"point\":{}{}{}{}}}",
             self.point(),
             part("cluster", |f| &f.cluster),
-            part("log", |f| &f.log)
+            part("log", |f| &f.log),
+            part("shop", |f| &f.shop)
         )
     }
 
@@ -56,7 +64,7 @@ impl Frame {
         let own = |text: fn(&Frame) -> &Arc<str>| {
             if next.is_some_and(|next| Arc::ptr_eq(text(next), text(self))) { 0 } else { text(self).len() }
         };
-        FRAME_BYTES + own(|f| &f.cluster) + own(|f| &f.log)
+        FRAME_BYTES + own(|f| &f.cluster) + own(|f| &f.log) + own(|f| &f.shop)
     }
 }
 
@@ -69,7 +77,11 @@ pub struct History {
 impl History {
     pub fn push(&mut self, mut frame: Frame) {
         if let Some(last) = self.frames.back() {
-            for (text, known) in [(&mut frame.cluster, &last.cluster), (&mut frame.log, &last.log)] {
+            for (text, known) in [
+                (&mut frame.cluster, &last.cluster),
+                (&mut frame.log, &last.log),
+                (&mut frame.shop, &last.shop),
+            ] {
                 if text == known {
                     *text = known.clone();
                 }
@@ -122,6 +134,7 @@ mod tests {
                 point: Point::default(),
                 cluster: format!("{n}").into(),
                 log: log.into(),
+                shop: "null".into(),
             });
         }
         let frames = history.frames();

@@ -2,7 +2,7 @@
 //!
 //! It is a process of its own, a unit of the supervisor, so it can't delay the front doors. `watch` makes a frame four
 //! times a second while somebody looks: `sample` asks the nodes, `writes` joins their logs, `ids` reads their newest
-//! ids, `feed` follows the event files, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that
+//! ids, `feed` follows the event files, `shop` follows the buyers, and `history` keeps the frames. `routes`, `stream` and `labs` serve all that
 //! behind `guard`. `site` samples the site on request. The scripts are in `page/`; `page` joins them into one document,
 //! for a browser or for a recording. `playground` serves the same scripts for a simulated cluster.
 
@@ -17,6 +17,7 @@ pub mod playground;
 mod prober;
 mod routes;
 mod sample;
+mod shop;
 mod site;
 mod stream;
 mod watch;

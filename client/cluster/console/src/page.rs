@@ -73,8 +73,9 @@ pub fn recording(watch: &Watch) -> String {
         .collect();
     let (hello, events) = (hello(watch), json!(seen.feed.after(&mut Cursor::default())));
     let (stories, job) = (seen.feed.stories(), seen.job.as_deref().unwrap_or("null"));
+    let requests = seen.shop.after(&mut 0).unwrap_or_else(|| "[]".to_owned());
     let data = format!(
-        "{{\"hello\":{hello},\"events\":{events},\"stories\":{stories},\"job\":{job},\"frames\":[{}]}}",
+        "{{\"hello\":{hello},\"events\":{events},\"stories\":{stories},\"job\":{job},\"requests\":{requests},\"frames\":[{}]}}",
         frames.join(",")
     );
     document("'none'", &data)

@@ -14,7 +14,7 @@ use plait_control::ops::findings;
 use plait_control::real::health::Report;
 use plait_control::real::{Service, program};
 use plait_control::slot::Slot;
-use plait_control::supervise::talk::{NodeState, Overview, View};
+use plait_control::supervise::talk::{NodeState, Overview, UnitView, View};
 use plait_control::text::{self, counted};
 use plait_library::Admin;
 use plait_site::status::Trouble;
@@ -134,12 +134,14 @@ impl Sampler {
             "mode": findings::mode(&now.accounts),
             "backups": plait_control::backups::Record::of(place, &view.cluster).sentences(now_us()),
             "nodes": nodes,
+            "is_single": plait_control::cluster::slots(place).len() == 1,
+            "units": units(&overview.units),
             "links": self.links(view, last.as_ref(), &now),
             "faults": view.faults.iter().map(|fault| json!({ "id": fault.id, "text": fault.text })).collect::<Value>(),
         });
         let (cluster, log) = (cluster.to_string().into(), writes::log(&now.trails).to_string().into());
         self.last = Some(now);
-        Some(Frame { at: now_us() / 1000, point, cluster, log })
+        Some(Frame { at: now_us() / 1000, point, cluster, log, shop: "null".into() })
     }
 
     fn links(&mut self, view: &View, last: Option<&Sample>, now: &Sample) -> Value {
@@ -181,7 +183,7 @@ fn point(last: &Sample, now: &Sample) -> Point {
         |bucket| (0..3).filter(same_process).map(|node| grown(node, &format!("/commits/{bucket}"))).sum();
     let counts: Vec<u64> = (0..=bounds.len()).map(count).collect();
     let latency = percentile(&bounds, &counts, 0.5).zip(percentile(&bounds, &counts, 0.99)).map(Into::into);
-    Point { rates: ["/applied/0", "/applied/1", "/applied/2", "/refusals"].map(rate), latency }
+    Point { rates: ["/applied/0", "/applied/1", "/applied/2", "/refusals"].map(rate), latency, clients: None }
 }
 
 /// Interpolates a percentile of a histogram, whose last bucket is above the last bound.
@@ -198,6 +200,19 @@ fn percentile(bounds: &[f32], counts: &[u64], share: f32) -> Option<f32> {
     None
 }
 
+/// The programs of the site and of the real services.
+fn units(all: &[UnitView]) -> Value {
+    let shown = all.iter().filter(|unit| unit.planned || unit.role.is_service());
+    shown
+        .map(|unit| {
+            json!({
+                "name": unit.name, "role": unit.role, "node": unit.owner, "state": unit.state, "ready": unit.ready,
+                "is_site": unit.planned,
+            })
+        })
+        .collect()
+}
+
 /// Puts the real servers of a node in the place of Plait's own services.
 fn with_real(mut node: Value, slot: Slot, reports: &[Report]) -> Value {
     for Report { service, nodes } in reports {
@@ -207,8 +222,10 @@ fn with_real(mut node: Value, slot: Slot, reports: &[Report]) -> Value {
             Service::Files => "files",
         };
         let health = &nodes[slot.at()];
-        node[key] =
-            json!({ "works": health.serves, "text": format!("{}: {}", program(*service), health.text) });
+        node[key] = json!({
+            "works": health.serves, "text": format!("{}: {}", program(*service), health.text),
+            "program": program(*service), "is_primary": health.is_primary,
+        });
     }
     node
 }
@@ -243,12 +260,14 @@ fn node(view: &View, account: &Account) -> Value {
     let shift = faults::shift(&view.faults, slot);
     let disk = faults::disk(&view.faults, slot);
     let disk = if disk.full { Some("full") } else { (disk.sync_ms > 0).then_some("slow") };
+    let mut cache = service(has_cache, cache);
+    cache["is_primary"] = account.is_cache_primary().into();
     json!({
         "name": slot, "process": state, "word": state.word(),
         "leads": account.leads(), "term": status.map(|it| it.term), "serves": serves,
         "cut_off": faults::is_cut_off(&view.faults, slot), "front": view.front().main == Some(slot),
         "clock": (shift != 0).then(|| faults::signed_text(shift)), "disk": disk,
-        "database": service(serves, database), "cache": service(has_cache, cache), "files": service(serves, files),
+        "database": service(serves, database), "cache": cache, "files": service(serves, files),
     })
 }
 

@@ -1,4 +1,5 @@
-//! The stream of server-sent events that keeps one page up to date. A slow page skips frames, but never events.
+//! The stream of server-sent events that keeps one page up to date. A slow page skips frames, but never events
+//! or requests.
 
 use crate::feed::Cursor;
 use crate::history::Frame;
@@ -14,6 +15,8 @@ use tokio_stream::wrappers::ReceiverStream;
 #[derive(Default)]
 struct Sent {
     cursor: Cursor,
+    /// Number of the buyers' requests.
+    requests: usize,
     frame: Option<Frame>,
     stories: Option<Arc<str>>,
     job: Option<Arc<str>>,
@@ -43,6 +46,9 @@ impl Sent {
         }
         if self.has_site.replace(seen.has_site) != Some(seen.has_site) {
             news.push(message("site", &seen.has_site.to_string()));
+        }
+        if let Some(requests) = seen.shop.after(&mut self.requests) {
+            news.push(message("requests", &requests));
         }
         if let Some(frame) = seen.history.frames().back() {
             news.push(message("frame", &frame.json(self.frame.as_ref())));

@@ -3,6 +3,7 @@
 use crate::feed::Feed;
 use crate::history::History;
 use crate::sample::Sampler;
+use crate::shop::Shop;
 use plait_control::context::Context;
 use plait_control::supervise::talk::Changes;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -21,6 +22,7 @@ const STAY: Duration = Duration::from_secs(90);
 pub struct Seen {
     pub history: History,
     pub feed: Feed,
+    pub shop: Shop,
     /// The newest job as JSON.
     pub job: Option<Arc<str>>,
     /// True if a site runs around the cluster.
@@ -91,11 +93,13 @@ impl Watch {
         while self.is_wanted() {
             let began = Instant::now();
             let site = plait_site::status::trouble(&self.ctx, &overview.view, &overview.units);
-            let Some(frame) = sampler.frame(&self.ctx, &overview, site).await else {
+            let Some(mut frame) = sampler.frame(&self.ctx, &overview, site).await else {
                 return sleep(FRAME_EVERY).await;
             };
             {
                 let mut seen = self.seen();
+                frame.shop = seen.shop.look(&self.ctx.place);
+                frame.point.clients = seen.feed.observe(&self.ctx.place);
                 seen.history.push(frame);
                 seen.made = Some(Instant::now());
                 seen.feed.look(&self.ctx.place);

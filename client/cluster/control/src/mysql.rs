@@ -1,11 +1,11 @@
 //! The client of [`crate::real::sql`] for a load, which sets its own deadlines and takes all values as text.
 
 use crate::cluster::Login;
-use crate::real::sql::{self, OUTCOME_UNKNOWN};
+use crate::real::sql;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, IoError};
 use plait_library::Value;
-use plait_load::{Answer, Got};
+use plait_load::{Answer, Got, Outcome};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -61,8 +61,11 @@ impl Connection {
 
     /// Runs a statement that returns no rows.
     pub async fn execute(&mut self, sql: &str) -> Result<(), Failure> {
+        let commit = sql::commit_of(&self.0, sql.as_bytes());
         self.0.query_drop(sql).await.map_err(|error| match &error {
-            Error::Server(refusal) if refusal.code != OUTCOME_UNKNOWN => Failure::Refused(why(error)),
+            Error::Server(refusal) if Outcome::of_sql_error(refusal.code, commit) == Outcome::No => {
+                Failure::Refused(why(error))
+            }
             _ => Failure::Lost(why(error)),
         })
     }

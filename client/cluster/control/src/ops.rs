@@ -4,6 +4,7 @@ pub mod aim;
 pub mod attach;
 pub mod bootstrap;
 pub(crate) mod budget;
+pub mod buyers;
 pub mod config;
 pub mod console;
 mod copies;

@@ -5,13 +5,13 @@ use mysql_async::consts::{ColumnType, StatusFlags};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, LocalInfileError, OptsBuilder, Row};
 use plait_library::{Answer, Error, Rows, Value, Warning};
+pub use plait_load::OUTCOME_UNKNOWN;
+use plait_load::{Commit, Outcome};
 use std::time::Duration;
 use tokio::time::timeout;
 
 /// Errors after which the same transaction may succeed: a changed row, not ready, lock wait timeout, deadlock.
 const PASSING: [u16; 4] = [1020, 1047, 1205, 1213];
-/// The error of a commit whose outcome the server does not know.
-pub const OUTCOME_UNKNOWN: u16 = 1180;
 pub const UNKNOWN_DATABASE: u32 = 1049;
 /// Size of the packets in which a file is sent.
 const FILE_PIECE_BYTES: usize = 64 << 10;
@@ -24,9 +24,14 @@ pub struct Session {
     text_types: &'static [ColumnType],
 }
 
-fn refusal(error: mysql_async::Error, otherwise: fn(String) -> Error) -> Error {
+/// Says whether this request can commit anything on this connection. Call it before the request is sent.
+pub fn commit_of(connection: &Conn, text: &[u8]) -> Commit {
+    Commit::of(&String::from_utf8_lossy(text), is_in_transaction(connection) == Some(true))
+}
+
+fn refusal(error: mysql_async::Error, commit: Commit, otherwise: fn(String) -> Error) -> Error {
     match error {
-        mysql_async::Error::Server(it) if it.code != OUTCOME_UNKNOWN => {
+        mysql_async::Error::Server(it) if Outcome::of_sql_error(it.code, commit) == Outcome::No => {
             let retry = PASSING.contains(&it.code);
             Error::Refused { code: it.code.into(), sqlstate: it.state, message: it.message, retry }
         }
@@ -127,7 +132,7 @@ impl Session {
     pub async fn open(port: u16, login: [&str; 3], patience: Duration) -> Result<Session, Error> {
         match timeout(patience, connect("127.0.0.1", port, login)).await {
             Ok(Ok(connection)) => Ok(Session { connection: Some(connection), patience, text_types: &[] }),
-            Ok(Err(error)) => Err(refusal(error, |why| Error::Unreachable { why })),
+            Ok(Err(error)) => Err(refusal(error, Commit::Never, |why| Error::Unreachable { why })),
             Err(_) => {
                 Err(Error::Unreachable { why: format!("port {port} did not answer before the deadline") })
             }
@@ -181,10 +186,11 @@ impl Session {
     pub async fn run(&mut self, text: &[u8]) -> Result<Answer, Error> {
         let lost = || Error::Unreachable { why: "the session has lost its connection".to_owned() };
         let mut connection = self.connection.take().ok_or_else(lost)?;
+        let commit = commit_of(&connection, text);
         let answer = match timeout(self.patience, ask_with_warnings(&mut connection, text, self.text_types))
             .await
         {
-            Ok(answer) => answer.map_err(|error| refusal(error, |why| Error::Unknown { why })),
+            Ok(answer) => answer.map_err(|error| refusal(error, commit, |why| Error::Unknown { why })),
             Err(_) => Err(Error::Unknown { why: "the server did not answer before the deadline".to_owned() }),
         };
         self.connection = Some(connection).filter(|_| !matches!(answer, Err(Error::Unknown { .. })));

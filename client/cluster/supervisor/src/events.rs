@@ -7,7 +7,8 @@
 use crate::home::Place;
 use crate::slot::Slot;
 use crate::tail;
-pub use plait_story::{Event, Incident, Trouble, faults};
+use plait_story::{Answers, Observation};
+pub use plait_story::{Event, Incident, Kind, Trouble, faults};
 use std::io::Write;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -82,13 +83,15 @@ fn read_files(paths: &[PathBuf], since_us: u64) -> Vec<Event> {
     events
 }
 
-/// The stories of the faults among a cluster's events, oldest first.
-pub fn stories(place: &Place, events: &[Event]) -> Vec<plait_story::Story> {
+/// The stories of the faults among a cluster's events, oldest first. `observations` must be sorted by their ends.
+pub fn stories(place: &Place, events: &[Event], observations: &[Observation]) -> Vec<plait_story::Story> {
     if !place.is_attached() {
-        return plait_story::stories(events);
+        return plait_story::observed_stories(events, observations);
     }
+
     let outages = crate::attached::outages::find(events);
-    (0..outages.len()).map(|at| plait_story::tell(&outages, at, events, None)).collect()
+    let answers = |at: usize| Answers::during(&outages[at], &outages, observations);
+    (0..outages.len()).map(|at| plait_story::tell(&outages, at, events, answers(at))).collect()
 }
 
 /// The size of the record that [`recorded_faults`] reads. It changes with each new event there.

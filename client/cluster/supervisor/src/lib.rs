@@ -6,6 +6,7 @@
 
 pub mod attached;
 pub mod backups;
+pub mod clients;
 pub mod cluster;
 pub mod context;
 pub mod distribution;

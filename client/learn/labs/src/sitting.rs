@@ -346,7 +346,8 @@ impl Sitting {
                 entry.exit
             )
         };
-        let stories = plait_story::stories(&events::read(&self.ctx.place, 0));
+        let place = &self.ctx.place;
+        let stories = events::stories(place, &events::read(place, 0), &plait_control::clients::read(place));
         let record = Record {
             commands: journal::read(&self.ctx.place).into_iter().map(typed).collect(),
             faults: stories

@@ -3,9 +3,10 @@
 use crate::stage::{Hand, Stage};
 use crate::{MS, SECOND, files};
 use plait_base::{Outcome, Slot};
-use plait_load::{Answer, End, Next, Run, Service, Session, Txn};
+use plait_load::client::Connection as _;
+use plait_load::{Answer, End, Service, Session, Txn};
 use plait_replica::cache::{Door, Pipeline};
-use plait_replica::{Refusal, Reply, Request, SessionId};
+use plait_replica::{Refusal, Reply, Request, SessionId, Ticket};
 use plait_wire::resp;
 use plait_words::fail::{Code, Fail, Res};
 use plait_world::workload::recorded::got;
@@ -29,6 +30,18 @@ pub struct Connection {
     pub patience_ns: u64,
 }
 
+/// Frees the place of a reply, also if its request is given up half-way.
+struct AwaitedReply<'a> {
+    hand: &'a Hand,
+    ticket: Ticket,
+}
+
+impl Drop for AwaitedReply<'_> {
+    fn drop(&mut self) {
+        self.hand.stage().replies.remove(&self.ticket);
+    }
+}
+
 /// The error of a request that the node itself has refused.
 pub fn refused(slot: Slot, reply: &Reply) -> Fail {
     match reply {
@@ -50,14 +63,16 @@ impl Connection {
     /// Like [`Connection::reach`], and selects the database.
     pub async fn open(hand: &Hand, service: Service, slot: Option<Slot>) -> Res<Connection> {
         let connection = Connection::reach(hand, service, slot).await?;
+        connection.select_database(hand, service).await.map(|()| connection)
+    }
+
+    pub async fn select_database(&self, hand: &Hand, service: Service) -> Res<()> {
         if service == Service::Sql {
             // If that is refused, the first statement says why.
-            let _ = connection
-                .sql(hand, &format!("USE {DATABASE}"))
-                .await
-                .map_err(|fail| no_connection(fail.why))?;
+            let _ =
+                self.sql(hand, &format!("USE {DATABASE}")).await.map_err(|fail| no_connection(fail.why))?;
         }
-        Ok(connection)
+        Ok(())
     }
 
     /// Without a node, it takes the leader. A node passes clients of the cache on to the primary that it knows.
@@ -110,6 +125,7 @@ impl Connection {
         }
         let (asked_ns, ticket) = (hand.now(), hand.stage().world.submit(self.slot, self.session, request));
         hand.stage().replies.insert(ticket, None);
+        let _awaited = AwaitedReply { hand, ticket };
         let is_left =
             |stage: &Stage| self.is_led && stage.world.is_paused(self.slot) && stage.leader().is_some();
         hand.until_true(self.patience_ns, |stage| {
@@ -151,6 +167,44 @@ impl Connection {
     }
 }
 
+/// A connection as workloads use it.
+pub struct ServiceLink<'a> {
+    pub hand: &'a Hand,
+    pub connection: Connection,
+    pub service: Service,
+    /// The database of the cache.
+    pub database: u64,
+}
+
+impl plait_load::client::Connection for ServiceLink<'_> {
+    async fn ask(&mut self, text: &str) -> Answer {
+        let ServiceLink { hand, connection, service, database } = *self;
+        let answer = match service {
+            Service::Sql => connection.sql(hand, text).await.map(|reply| match reply {
+                Ok(reply) => Answer::Done(got(reply.results.last())),
+                Err(error) if error.outcome() == Outcome::Unknown => Answer::Lost(error.to_string()),
+                Err(error) => Answer::Refused { code: error.code().0, text: error.to_string() },
+            }),
+            Service::Cache => {
+                let commands = Pipeline::of_lines(format!("SELECT {database}\n{text}").as_bytes());
+                connection
+                    .cache(hand, commands.expect("a workload closes its quotes"))
+                    .await
+                    .map(Answer::from)
+            }
+            Service::Files => files::order(hand, connection, text).await.map(Answer::Done),
+        };
+
+        answer.unwrap_or_else(|fail| {
+            if fail.code == Code::Unknown || service == Service::Sql {
+                Answer::Lost(fail.why)
+            } else {
+                Answer::Declined(fail.why)
+            }
+        })
+    }
+}
+
 /// A client of a load. It connects again whenever it must.
 #[derive(Clone)]
 pub struct Client {
@@ -172,31 +226,6 @@ impl Client {
         self.open.take().iter().for_each(|(connection, _)| connection.close(hand));
     }
 
-    async fn send(&self, hand: &Hand, connection: Connection, text: &str) -> Answer {
-        let answer = match self.service {
-            Service::Sql => connection.sql(hand, text).await.map(|reply| match reply {
-                Ok(reply) => Answer::Done(got(reply.results.last())),
-                Err(error) if error.outcome() == Outcome::Unknown => Answer::Lost(error.to_string()),
-                Err(error) => Answer::Refused { code: error.code().0, text: error.to_string() },
-            }),
-            Service::Cache => {
-                let commands = Pipeline::of_lines(format!("SELECT {}\n{text}", self.database).as_bytes());
-                connection
-                    .cache(hand, commands.expect("a workload closes its quotes"))
-                    .await
-                    .map(Answer::from)
-            }
-            Service::Files => files::order(hand, connection, text).await.map(Answer::Done),
-        };
-        answer.unwrap_or_else(|fail| {
-            if fail.code == Code::Unknown || self.service == Service::Sql {
-                Answer::Lost(fail.why)
-            } else {
-                Answer::Declined(fail.why)
-            }
-        })
-    }
-
     /// Runs a transaction, and thinks for `think_ns` before each UPDATE. Fails if nothing could be sent.
     pub async fn run(&mut self, hand: &Hand, txn: Txn, think_ns: u64) -> Res<End> {
         if self.open.as_ref().is_some_and(|(connection, _)| !connection.is_open(&hand.look())) {
@@ -206,22 +235,17 @@ impl Client {
             Some(open) => open,
             None => (Connection::open(hand, self.service, self.slot).await?, Session::default()),
         };
-        let (mut run, mut answer) = (Run::new(txn), None);
-        loop {
-            match run.next(&mut session, answer) {
-                Next::Send(text) => {
-                    hand.sleep(if text.starts_with("UPDATE") { think_ns } else { 0 }).await;
-                    answer = Some(self.send(hand, connection, &text).await);
-                }
-                Next::End(end) => {
-                    self.open = Some((connection, session));
-                    if end.outcome != plait_load::Outcome::Yes {
-                        self.close(hand);
-                    }
-                    return Ok(end);
-                }
-            }
+
+        let mut link = ServiceLink { hand, connection, service: self.service, database: self.database };
+        let think =
+            async |text: &str| hand.sleep(if text.starts_with("UPDATE") { think_ns } else { 0 }).await;
+        let end = link.transact(&mut session, txn, think).await;
+
+        self.open = Some((connection, session));
+        if end.outcome != plait_load::Outcome::Yes {
+            self.close(hand);
         }
+        Ok(end)
     }
 
     /// Runs a transaction that must succeed, a few times if need be, and returns its value.

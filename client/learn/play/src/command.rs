@@ -6,9 +6,10 @@
 use crate::faults::{self, Standing};
 use crate::messages::{self, Mishap, Which};
 use crate::stage::Hand;
-use crate::{MS, files, frame, loads, nodes, sessions};
+use crate::{MS, buyers, files, frame, loads, nodes, sessions};
 use plait_base::Slot;
 use plait_lesson::record::Entry;
+use plait_load::buyers::{UNITS, UnitState};
 use plait_words::fail::{Fail, Res};
 use plait_words::fault::{Fault, word_of};
 use plait_words::slot::without_roles;
@@ -28,6 +29,8 @@ pub enum Command {
     },
     Pause(Slot),
     Start(Slot),
+    /// Puts a unit of the modelled site into a state.
+    Unit(String, UnitState),
     Lead(Slot),
     Up(Vec<String>),
     Mend,
@@ -101,7 +104,7 @@ impl<'a> Words<'a> {
         node(self.word("a node")?)
     }
 
-    fn flag(&mut self, name: &str) -> bool {
+    pub fn flag(&mut self, name: &str) -> bool {
         self.0.extract_if(.., |word| *word == name).count() > 0
     }
 
@@ -179,6 +182,18 @@ pub fn check(text: &str) -> Res<Command> {
 pub fn parse(all: &[String], leader: Option<Slot>) -> Res<Command> {
     const ON_PROCESSES: [&str; 6] = ["kill", "stop", "pause", "power-off", "start", "resume"];
     match &resolve_roles(all, leader)?[..] {
+        [verb, unit] if UNITS.contains(&&**unit) => {
+            let state = match &**verb {
+                "kill" => UnitState::Killed,
+                "stop" => UnitState::Stopped,
+                "pause" => UnitState::Paused,
+                "start" | "resume" => UnitState::Running,
+                _ => {
+                    return Err(wrong(format!("{unit} can be killed, stopped, paused, resumed and started")));
+                }
+            };
+            Ok(Command::Unit(unit.clone(), state))
+        }
         [verb, list] if ON_PROCESSES.contains(&&**verb) && list.contains(',') => {
             let commands = list.split(',').map(|node| parse_one(&[verb.clone(), node.to_owned()]));
             commands.collect::<Res<_>>().map(Command::Each)
@@ -272,10 +287,12 @@ pub async fn carry_out(hand: &Hand, command: Command) -> Res<Value> {
         Command::PowerOff { slot, before_answer } => nodes::power_off(hand, slot, before_answer).await?,
         Command::Pause(slot) => nodes::pause(&mut hand.stage(), slot)?,
         Command::Start(slot) => nodes::start(&mut hand.stage(), slot)?,
+        Command::Unit(unit, state) => buyers::set_unit(&mut hand.stage(), &unit, state)?,
         Command::Lead(slot) => nodes::lead(hand, slot).await?,
         Command::Up(changes) => nodes::up(hand, &changes).await?,
         Command::Mend => {
             faults::heal(&mut hand.stage(), None)?;
+            buyers::revive(&mut hand.stage(), None);
             nodes::up(hand, &[]).await?
         }
         Command::Wipe { slots, accepts_loss } => nodes::wipe(&mut hand.stage(), &slots, accepts_loss)?,

@@ -61,7 +61,7 @@ pub fn command(fault: &Fault) -> Res<Command> {
         Fault::Stop(Target::Node(node)) => return Ok(Command::End(command::slot(*node), "stopped")),
         Fault::Pause(Target::Node(node)) => return Ok(Command::Pause(command::slot(*node))),
         Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) => {
-            return Err(command::wrong("it has only the three nodes"));
+            return Err(command::wrong("it has only the three nodes, and the units of the buyers' site"));
         }
         Fault::PowerOff(node) => {
             return Ok(Command::PowerOff { before_answer: false, slot: node.map(command::slot) });

@@ -264,6 +264,14 @@ pub async fn order(hand: &Hand, connection: Connection, text: &str) -> Res<Got> 
             .map(|entry| String::from_utf8(entry.name.into()).ok());
         return Ok(Got { rows: vec![names.collect()], ..Got::default() });
     }
+    if verb == "exists" {
+        let row = match files.find(&path).await {
+            Ok(_) => vec![Some("1".to_owned())],
+            Err(fail) if errno(&fail) == Errno::NotFound => Vec::new(),
+            Err(fail) => return Err(fail),
+        };
+        return Ok(Got { rows: vec![row], ..Got::default() });
+    }
     if verb == "fresh" && files.find(&path).await.is_ok() {
         let old = format!("{path}-{}", hand.now() / crate::MS);
         let (from, to) = (files.place(&path).await?, files.place(&old).await?);

@@ -16,13 +16,14 @@ use serde_json::{Value, json};
 
 const EVENTS_SHOWN: usize = 200;
 
-pub fn of(game: &Game, is_brief: bool) -> Value {
+/// The frame has the buyers' requests that have ended after the moment `since_ns`.
+pub fn of(game: &Game, is_brief: bool, since_ns: u64) -> Value {
     let stage = &*game.stage();
     let (world, watch) = (&stage.world, &stage.watch);
     let is_over = world.is_over() || stage.now() >= END_NS;
     let mut frame = json!({
         "at": stage.now(), "is_over": is_over, "insides": Slot::ALL.map(|slot| inside(stage, slot)), "messages": messages::json(stage),
-        "fingerprint": world.fingerprint(),
+        "fingerprint": world.fingerprint(), "shop": stage.shop.json(since_ns),
     });
     if is_brief && !is_over {
         return frame;
@@ -136,7 +137,7 @@ fn node(stage: &Stage, slot: Slot) -> Value {
     let (seen, status) = (seen(stage, slot), stage.status(slot));
     let service =
         |works: bool, text: String| json!({ "works": works, "text": if works { &text } else { "refuses" } });
-    let [database, cache, files] = match &status {
+    let [database, mut cache, files] = match &status {
         None => [(); 3].map(|()| json!({ "works": false, "text": "no answer" })),
         Some(it) => [
             service(
@@ -159,6 +160,7 @@ fn node(stage: &Stage, slot: Slot) -> Value {
             service(seen.serves, format!("serves, {}", text::bytes(it.files.bytes))),
         ],
     };
+    cache["is_primary"] = status.as_ref().is_some_and(|it| it.cache.primary).into();
     json!({
         "name": seen.slot, "process": seen.process.replace(' ', "-"), "word": seen.process, "serves": seen.serves, "cut_off": seen.is_cut_off,
         "leads": status.as_ref().is_some_and(|it| it.leader == Some(slot)), "term": status.map(|it| it.term), "front": false,
@@ -194,6 +196,6 @@ fn cluster(stage: &Stage) -> Value {
     json!({
         "level": level, "sentence": sentence, "mode": nodes::mode(stage.world.settings()), "nodes": Slot::ALL.map(|slot| node(stage, slot)),
         "links": Slot::ALL.into_iter().flat_map(|from| from.others().map(move |to| link(stage, from, to))).collect::<Value>(),
-        "faults": faults.collect::<Value>(),
+        "faults": faults.collect::<Value>(), "is_single": stage.world.plan().single,
     })
 }

@@ -7,6 +7,7 @@
 //!
 //! Invariant: a frame depends only on the run and the moment, not on the way in which that moment was reached.
 
+mod buyers;
 mod challenge;
 mod clients;
 mod command;
@@ -21,6 +22,7 @@ mod lab;
 mod loads;
 mod messages;
 mod nodes;
+mod observations;
 mod playground;
 mod probes;
 pub mod replay;

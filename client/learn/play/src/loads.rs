@@ -4,10 +4,11 @@ use crate::clients::Client;
 use crate::command::{Words, wrong};
 use crate::run::END_NS;
 use crate::stage::{Hand, Later, Stage};
-use crate::{MS, SECOND, probes};
+use crate::{MS, SECOND, buyers, probes};
 use plait_base::Slot;
 use plait_load::orders::{Book, Orders};
 use plait_load::{Draws, End, Lock, Outcome, Service, Settings, Workload};
+use plait_story::Witness;
 use plait_words::fail::{Code, Fail, Res};
 use plait_words::text::count;
 use serde_json::{Value, json};
@@ -21,6 +22,7 @@ const RATE_MAX: u64 = 500;
 pub const ROUND_NS: u64 = 60 * SECOND;
 
 pub enum Work {
+    Buyers { span_ns: u64, rate: u64, has_one_writer: bool },
     Shop { span_ns: u64, rate: u64 },
     Bank { span_ns: u64, rate: u64, clients: u64, accounts: u64 },
     Reads { writer: Slot, reader: Slot, rounds: u64 },
@@ -31,6 +33,11 @@ pub enum Work {
 pub fn parse(verb: &str, words: &mut Words) -> Res<Work> {
     let span_ns = words.span("--for", END_NS)?;
     Ok(match (verb, words.word("a workload").unwrap_or("shop")) {
+        ("load", "buyers") => Work::Buyers {
+            span_ns,
+            rate: words.number("--rate", plait_load::buyers::RATE.into(), 1..=RATE_MAX)?,
+            has_one_writer: words.flag("--one-writer"),
+        },
         ("load", "shop") => {
             Work::Shop { span_ns, rate: words.number("--rate", ORDERS_PER_SECOND, 1..=RATE_MAX)? }
         }
@@ -50,7 +57,11 @@ pub fn parse(verb: &str, words: &mut Words) -> Res<Work> {
             nodes: [words.node()?, words.node()?],
         },
         ("probe", "cache") => Work::Cache { span_ns },
-        _ => return Err(wrong("it has load shop, load bank, probe reads, probe cashiers and probe cache")),
+        _ => {
+            return Err(wrong(
+                "it has load buyers, load shop, load bank, probe reads, probe cashiers and probe cache",
+            ));
+        }
     })
 }
 
@@ -74,20 +85,22 @@ impl Tally {
 /// The load that runs, or the last one.
 #[derive(Default)]
 pub struct Job {
-    is_shop: bool,
+    /// The name of its requests, if the page shows its progress.
+    shown_as: Option<&'static str>,
     is_ending: bool,
-    tally: Tally,
+    pub tally: Tally,
     result: Option<Value>,
 }
 
 impl Job {
     /// The shop as the console shows it.
     pub fn json(&self) -> Option<Value> {
+        let requests = self.shown_as?;
         let [yes, no, unknown] = [self.tally.yes, self.tally.no, self.tally.unknown].map(count);
         let steps =
-            json!([{ "text": format!("{yes} writes acknowledged, {no} refused, {unknown} unknown") }]);
+            json!([{ "text": format!("{yes} {requests} acknowledged, {no} refused, {unknown} unknown") }]);
         let state = if self.result.is_some() { "ended" } else { "running" };
-        self.is_shop.then(|| json!({ "state": state, "steps": steps, "result": self.result }))
+        Some(json!({ "state": state, "steps": steps, "result": self.result }))
     }
 }
 
@@ -106,8 +119,16 @@ pub async fn run(hand: &Hand, work: Work) -> Res<Value> {
     if hand.look().job.as_ref().is_some_and(|job| job.result.is_none()) {
         return Err(Fail::state("this load is not started", "another load is running").next("end-load"));
     }
-    hand.stage().job = Some(Job { is_shop: matches!(work, Work::Shop { .. }), ..Job::default() });
+    let shown_as = match work {
+        Work::Buyers { .. } => Some("orders"),
+        Work::Shop { .. } => Some("writes"),
+        _ => None,
+    };
+    hand.stage().job = Some(Job { shown_as, ..Job::default() });
     let mut result = match work {
+        Work::Buyers { span_ns, rate, has_one_writer } => {
+            Box::pin(buyers::run(hand, span_ns, rate, has_one_writer)).await
+        }
         Work::Shop { span_ns, rate } => shop(hand, span_ns, rate).await,
         Work::Bank { span_ns, rate, clients, accounts } => bank(hand, span_ns, rate, clients, accounts).await,
         Work::Reads { writer, reader, rounds } => probes::reads(hand, writer, reader, rounds).await,
@@ -127,6 +148,8 @@ pub struct Shared {
     made: u64,
     tally: Tally,
     pause: Pause,
+    /// The time between two transactions that are due.
+    usual_gap_ns: u64,
 }
 
 /// The time of the last *yes*, and the longest time without one.
@@ -150,14 +173,16 @@ impl Load {
         note: impl FnMut(&End) + 'static,
     ) -> Res<Load> {
         client.prepare(hand, work.schema()).await?;
+        let pause = Pause { yes_ns: hand.now(), longest_ns: 0 };
         let shared =
-            Shared { work, note: Box::new(note), made: 0, tally: Tally::default(), pause: Pause::default() };
+            Shared { work, note: Box::new(note), made: 0, tally: Tally::default(), pause, usual_gap_ns: 0 };
         Ok(Load { shared: Rc::new(RefCell::new(shared)), client, clients: Vec::new() })
     }
 
     /// Starts clients that together begin a transaction `every_ns`. They go to the leader unless they are `spread`.
     pub fn start(&mut self, hand: &Hand, clients: u64, spread: bool, every_ns: u64, span_ns: u64) {
         let (now_ns, seed) = (hand.now(), hand.look().world.plan().seed);
+        self.shared.borrow_mut().usual_gap_ns = every_ns;
         for n in 0..clients {
             let (shared, mut client, mut due_ns) =
                 (self.shared.clone(), self.client.clone(), now_ns + n * every_ns);
@@ -167,8 +192,9 @@ impl Load {
                 while !hand.until_true(due_ns.saturating_sub(hand.now()), ends).await {
                     due_ns = hand.now() + clients * every_ns;
                     let txn = shared.borrow_mut().next(seed);
+                    let began_ns = hand.now();
                     if let Ok(end) = client.run(&hand, txn, 0).await {
-                        shared.borrow_mut().ended(&mut hand.stage(), &end);
+                        shared.borrow_mut().ended(&mut hand.stage(), began_ns, &end);
                     }
                 }
                 client.close(&hand);
@@ -194,10 +220,14 @@ impl Shared {
         self.work.next(&mut Draws::new(seed, "load", self.made))
     }
 
-    fn ended(&mut self, stage: &mut Stage, end: &End) {
+    fn ended(&mut self, stage: &mut Stage, began_ns: u64, end: &End) {
         (self.note)(end);
         self.tally.add(end.outcome);
         stage.job.get_or_insert_default().tally.add(end.outcome);
+        let now_ns = stage.now();
+        stage.watch.clients.answer(Witness::Operations, end.outcome, None, began_ns, now_ns);
+        stage.watch.clients.pause(self.pause.yes_ns + self.usual_gap_ns, now_ns);
+
         self.pause.longest_ns = self.pause.longest_ns.max(stage.now() - self.pause.yes_ns);
         if end.outcome == Outcome::Yes {
             self.pause.yes_ns = stage.now();
@@ -205,15 +235,18 @@ impl Shared {
     }
 }
 
-fn verdict(mut result: Value, yes: u64, violation: Option<String>) -> Value {
-    let (word, exit, sentence) = match violation {
-        Some(why) => ("invalid", Code::Invalid as u8, why),
-        None if yes == 0 => ("unknown", Code::Unknown as u8, "no write was acknowledged".to_owned()),
-        None => (
-            "valid",
-            0,
-            format!("all {} acknowledged writes are stored, and no refused write was stored", count(yes)),
-        ),
+fn verdict(result: Value, yes: u64, violation: Option<String>) -> Value {
+    let doubt = (yes == 0).then(|| "no write was acknowledged".to_owned());
+    let kept = format!("all {} acknowledged writes are stored, and no refused write was stored", count(yes));
+    judged(result, violation, doubt, kept)
+}
+
+/// Adds the verdict to a load's result. `kept` is the sentence of a valid one.
+pub fn judged(mut result: Value, violation: Option<String>, doubt: Option<String>, kept: String) -> Value {
+    let (word, exit, sentence) = match (violation, doubt) {
+        (Some(why), _) => ("invalid", Code::Invalid as u8, why),
+        (None, Some(why)) => ("unknown", Code::Unknown as u8, why),
+        (None, None) => ("valid", 0, kept),
     };
     (result["verdict"], result["exit"], result["done"]) =
         (word.into(), exit.into(), format!("{word}: {sentence}").into());

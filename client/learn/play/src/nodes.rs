@@ -140,6 +140,10 @@ pub fn pause(stage: &mut Stage, slot: Slot) -> Res<String> {
 
 /// Ends the faults that keep a node down or paused.
 fn release(stage: &mut Stage, slot: Slot) {
+    // As on a real site, a node's units start with it.
+    if process(stage, slot) != "running" {
+        crate::buyers::revive(stage, Some(slot));
+    }
     if stage.world.is_paused(slot) {
         stage.tell(slot, "resumed", &[]);
     }

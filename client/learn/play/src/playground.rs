@@ -26,6 +26,9 @@ enum Request {
         /// True if the frame needs only what moves.
         #[serde(default)]
         brief: bool,
+        /// The page has the buyers' requests that have ended before this moment.
+        #[serde(default)]
+        since: u64,
     },
     /// Turns a run into a plan, or a plan into a run.
     Save {
@@ -100,13 +103,17 @@ impl Playground {
             }
             Request::Save { run, to } => json!({ "plan": self.save(run, to)?.json() }),
             Request::Open { plan } => json!(Saved::of(&Plan::parse(&plan).map_err(unusable)?)?),
-            Request::Go { run, from, to, stop, brief } => {
+            Request::Go { run, from, to, stop, brief, since } => {
                 let from = if stop == Stop::Never { to } else { from.min(to) };
                 let game = self.game_before(run, from)?;
                 zoo::release(bug_of(game.stage().world.plan())?);
                 let has_arrived =
                     game.advance(from, &Stop::Never, is_late) && game.advance(to, &stop, is_late);
-                if has_arrived { frame::of(game, brief) } else { json!({ "reached": game.stage().now() }) }
+                if has_arrived {
+                    frame::of(game, brief, since)
+                } else {
+                    json!({ "reached": game.stage().now() })
+                }
             }
         })
     }

@@ -54,6 +54,9 @@ pub enum Action {
 #[serde(default, deny_unknown_fields)]
 pub struct Setup {
     pub seed: u64,
+    /// True for a cluster of one node, as an Integration environment has.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub single: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lab: Option<String>,
     /// The files of a lab that is not built in.
@@ -185,7 +188,7 @@ impl Setup {
             limits,
             index_reads: Vec::new(),
             upgrades_ms: Vec::new(),
-            single: false,
+            single: self.single,
             step_us: 50,
             proof_per_mille: 1000,
             loads: Vec::new(),

@@ -1,5 +1,6 @@
 //! The state that all tasks share, and the ways in which a task waits on the simulated clock.
 
+use crate::buyers::Shop;
 use crate::failure::ActionFailure;
 use crate::faults::Standing;
 use crate::lab::Sitting;
@@ -54,6 +55,7 @@ pub struct Stage {
     pub sessions: BTreeSet<SessionId>,
     pub replies: BTreeMap<Ticket, Option<Reply>>,
     pub job: Option<Job>,
+    pub shop: Shop,
     pub sitting: Option<Sitting>,
     pub walkthrough: Walkthrough,
     /// The earliest time for which a task waits.
@@ -79,6 +81,7 @@ impl Stage {
             sessions: BTreeSet::new(),
             replies: BTreeMap::new(),
             job: None,
+            shop: Shop::default(),
             sitting,
             walkthrough: Walkthrough::default(),
             alarm_ns: u64::MAX,

@@ -5,12 +5,13 @@
 use crate::MS;
 use crate::entries::Entries;
 use crate::ids::NewestIds;
+use crate::observations::Observations;
 use plait_base::{Mono, Now, Room, Slot, Wall};
 use plait_replica::event::Class;
 use plait_replica::trail::Trail;
 use plait_replica::{Event as Told, Output, Refusal, Reply};
 use plait_sql::Error;
-use plait_story::{Event, Incident, Kind, Story};
+use plait_story::{Answers, Event, Incident, Kind, Observation, Story};
 use plait_world::plan::{Fault, Plan};
 use plait_world::world::World;
 use plait_world::world::hand::Note;
@@ -28,6 +29,8 @@ pub struct Point {
     at: u64,
     rates: [u64; 3],
     latency: Option<[f64; 2]>,
+    /// The answers that the clients of a load got since the last point.
+    clients: Option<Observation>,
 }
 
 #[derive(Default)]
@@ -38,6 +41,7 @@ pub struct Watch {
     pub trails: [Trail; 3],
     pub entries: Entries,
     pub ids: NewestIds,
+    pub clients: Observations,
     /// The faults that the plan had at its beginning.
     pub planned: Vec<Fault>,
     /// How each node's last process was ended, if a person did that.
@@ -197,7 +201,10 @@ impl Watch {
         let latency = (!commits.is_empty())
             .then(|| [50, 99].map(|percent| commits[commits.len() * percent / 100] as f64 / 1e6));
         let rates = [Room::Store, Room::Cache, Room::Files].map(|room| rate(applied[room.at()]));
-        self.points.push(Point { at: now_ns / MS, rates, latency });
+        let last_ms = self.points.last().map_or(0, |point| point.at);
+        let recent = self.clients.all().iter().rev().take_while(|it| it.to_us / 1000 > last_ms);
+        let clients = recent.copied().reduce(Observation::joined);
+        self.points.push(Point { at: now_ns / MS, rates, latency, clients });
         if self.points.len() == POINTS_MAX {
             self.points = self.points.iter().step_by(2).cloned().collect();
             self.point_ns *= 2;
@@ -230,12 +237,23 @@ impl Watch {
         });
         let mut all: Vec<Incident> = planned.chain(plait_story::incidents(&self.events)).collect();
         all.sort_by_key(|fault| fault.from_us);
-        let tell = |at: usize| {
-            let mut story = plait_story::tell(&all, at, &self.events, None);
-            // With a planted bug, the reasons why a fault is safe no longer hold.
-            story.safe.retain(|_| world.plan().bug.is_none() && world.violations().is_empty());
-            story
-        };
-        (all.len().saturating_sub(STORIES_MAX)..all.len()).map(tell).collect()
+        let of_units = plait_story::unit_faults(&self.events);
+        let every = [&all[..], &of_units].concat();
+        let answers = |fault: &Incident| Answers::during(fault, &every, self.clients.all());
+
+        let newest = |faults: &[Incident]| faults.len().saturating_sub(STORIES_MAX)..faults.len();
+        let mut stories: Vec<Story> =
+            newest(&all).map(|at| plait_story::tell(&all, at, &self.events, answers(&all[at]))).collect();
+        stories.extend(
+            newest(&of_units).map(|at| plait_story::tell_of_unit(&of_units, at, answers(&of_units[at]))),
+        );
+        stories.sort_by_key(|story| story.from_us);
+        stories.drain(..stories.len().saturating_sub(STORIES_MAX));
+
+        // With a planted bug, the reasons why a fault is safe no longer hold.
+        if world.plan().bug.is_some() || !world.violations().is_empty() {
+            stories.iter_mut().for_each(|story| story.safe.clear());
+        }
+        stories
     }
 }

@@ -4,6 +4,7 @@
 //! template for each program, and `code` gives each node its copy of the application. The operations ([`up`],
 //! [`scale`], [`status`], [`drill`]) return typed values and never print.
 
+pub mod buyers;
 pub mod cloud;
 mod code;
 pub mod cron;

@@ -15,7 +15,8 @@ pub fn files(kind: Kind) -> &'static [(&'static str, &'static str)] {
             "app/etc/shop.json", "bin/buy.php", "bin/cron.php", "bin/install.php", "pub/index.php", "pub/static/shop.css",
             "src/bootstrap.php", "src/BackOffice.php", "src/Catalogue.php", "src/Cdn.php", "src/Checkout.php",
             "src/Database.php", "src/Html.php", "src/Http.php", "src/Installer.php", "src/Orders.php", "src/Queue.php",
-            "src/Request.php", "src/Response.php", "src/Search.php", "src/Session.php", "src/Storefront.php"),
+            "src/Request.php", "src/Response.php", "src/Search.php", "src/Session.php", "src/Storefront.php",
+            "src/Timing.php"),
         Kind::Wordpress => {
             embedded!("wordpress": "wp-config.php", "plait-install.php", "wp-content/mu-plugins/plait-cdn.php")
         }

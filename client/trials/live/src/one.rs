@@ -109,7 +109,15 @@ impl One<'_> {
             (Some(format!("live-{name}-{seed}")), load.clients.end + load.servers.len());
         Trial::begin(
             ctx,
-            Setup { name, dir_name, processes, out, is_foreign: !self.is_ours(), keeps_all: true },
+            Setup {
+                name,
+                dir_name,
+                processes,
+                out,
+                is_foreign: !self.is_ours(),
+                keeps_all: true,
+                ..Setup::default()
+            },
         )
     }
 

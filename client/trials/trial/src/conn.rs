@@ -8,7 +8,8 @@ pub mod shell;
 use crate::server::{Address, Server};
 use plait_control::mysql;
 use plait_control::service::{Access, Services};
-use plait_load::{Answer, Begin, End, Next, Run, Session, Txn};
+use plait_load::client::Connection as _;
+use plait_load::{Answer, End, Session, Txn};
 use std::path::PathBuf;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -61,7 +62,7 @@ impl Connection {
 
     /// Sends one request. If `replica` is true, a cache replica may answer it. After [`Answer::Lost`] the
     /// connection must not be used again.
-    pub async fn ask(&mut self, text: &str, replica: bool) -> Answer {
+    async fn send(&mut self, text: &str, replica: bool) -> Answer {
         let answer = async {
             match &mut self.link {
                 Link::Sql(connection) => connection.ask(text).await,
@@ -77,17 +78,20 @@ impl Connection {
 
     /// Runs one transaction to its end, and awaits `before` ahead of each statement. If the end is not `reusable`,
     /// this connection must be dropped.
-    pub async fn take(&mut self, txn: Txn, mut before: impl AsyncFnMut(&str)) -> End {
-        let (replica, mut answer) = (txn.begin == Begin::Request { replica: true }, None);
-        let mut run = Run::new(txn);
-        loop {
-            match run.next(&mut self.session, answer.take()) {
-                Next::Send(text) => {
-                    before(&text).await;
-                    answer = Some(self.ask(&text, replica).await);
-                }
-                Next::End(end) => return end,
-            }
-        }
+    pub async fn take(&mut self, txn: Txn, before: impl AsyncFnMut(&str)) -> End {
+        let mut session = std::mem::take(&mut self.session);
+        let end = self.transact(&mut session, txn, before).await;
+        self.session = session;
+        end
+    }
+}
+
+impl plait_load::client::Connection for Connection {
+    async fn ask(&mut self, text: &str) -> Answer {
+        self.send(text, false).await
+    }
+
+    async fn ask_replica(&mut self, text: &str) -> Answer {
+        self.send(text, true).await
     }
 }

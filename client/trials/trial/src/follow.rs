@@ -1,6 +1,8 @@
 //! Follows the cluster's record of faults during a trial, so that the ledger also has those that others have made.
+//! In turn, it adds the trial's answers to the cluster's record of its clients.
 
 use crate::ledger::{Ledger, Mark};
+use plait_control::clients::{self, Observation, Witness};
 use plait_control::events::{self, Incident};
 use plait_control::home::Place;
 use std::sync::mpsc::{self, RecvTimeoutError};
@@ -8,6 +10,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 const LOOK_EVERY: Duration = Duration::from_millis(20);
+const OBSERVE_EVERY: Duration = Duration::from_millis(200);
 
 /// It follows until it is stopped or dropped.
 pub(crate) struct Follower {
@@ -35,16 +38,33 @@ fn note(ledger: &Ledger, faults: Vec<Incident>, began_us: u64) {
     }
 }
 
+fn observe(place: &Place, ledger: &Ledger, began_us: u64, witness: Witness) {
+    let Some(seen) = ledger.observe() else { return };
+    let observation = Observation {
+        witness,
+        from_us: began_us + seen.from_us,
+        to_us: began_us + seen.to_us,
+        pause_us: seen.pause_us.map(|pause| pause.map(|us| began_us + us)),
+        ..seen
+    };
+    clients::record(place, &observation);
+}
+
 impl Follower {
     /// `began_us` is the time of the events at which the ledger's clock has started.
-    pub fn start(place: Place, ledger: Ledger, began_us: u64) -> Follower {
+    pub fn start(place: Place, ledger: Ledger, began_us: u64, witness: Witness) -> Follower {
         let (stop, stopped) = mpsc::channel();
         let follow = move || {
             let (mut known_bytes, mut is_last) = (None, false);
+            let mut observed = Duration::ZERO;
             loop {
                 let bytes = Some(events::record_bytes(&place));
                 if std::mem::replace(&mut known_bytes, bytes) != bytes {
                     note(&ledger, events::recorded_faults(&place), began_us);
+                }
+                if is_last || ledger.now() >= observed + OBSERVE_EVERY {
+                    observed = ledger.now();
+                    observe(&place, &ledger, began_us, witness);
                 }
                 if is_last {
                     return;

@@ -5,6 +5,7 @@
 //! the longest gap that overlaps with it, so it may begin before the fault and end after it.
 
 use hdrhistogram::Histogram;
+use plait_control::clients::Observation;
 use plait_load::{Counts, End, History, Outcome};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -103,6 +104,12 @@ struct Inner {
     parts: BTreeMap<String, Duration>,
     /// The end of the workload. No gap is measured after it.
     ends: Duration,
+    /// The answers since the last call of [`Ledger::observe`]. Its times count from the start of the trial.
+    recent: Observation,
+}
+
+fn us(time: Duration) -> u64 {
+    time.as_micros() as u64
 }
 
 impl Inner {
@@ -129,7 +136,25 @@ impl Inner {
         }
     }
 
+    fn note_recent(&mut self, server: &str, outcome: Outcome, took: Duration) {
+        let recent = &mut self.recent;
+        recent.slowest_us = recent.slowest_us.max(us(took));
+        match outcome {
+            Outcome::Yes => recent.counts.acknowledged += 1,
+            Outcome::No => recent.counts.refused += 1,
+            Outcome::Unknown => recent.counts.unknown += 1,
+        }
+
+        if let (Outcome::Yes, Ok(node)) = (outcome, server.parse::<plait_control::slot::Slot>()) {
+            recent.nodes[node.at()] = true;
+        }
+    }
+
     fn note_gap(&mut self, label: &str, from: Duration, to: Duration) {
+        if label == ALL {
+            self.recent.note_pause(us(from), us(to));
+        }
+
         let bytes = self.bytes;
         let tally = self.tally(label);
         if to - from > tally.pause {
@@ -166,6 +191,7 @@ impl Ledger {
             recorded: Vec::new(),
             parts: BTreeMap::new(),
             ends: Duration::MAX,
+            recent: Observation::default(),
         };
         Ledger { began: Instant::now(), inner: Arc::new(Mutex::new(inner)) }
     }
@@ -198,6 +224,9 @@ impl Ledger {
             history.answered_by(client, server);
             history.complete(now, client, end)
         });
+        if labels.contains(&ALL) {
+            inner.note_recent(server, end.outcome, now - began);
+        }
         for label in labels {
             let tally = inner.tally(label);
             tally.connections_lost += u64::from(!end.reusable);
@@ -285,6 +314,30 @@ impl Ledger {
     /// Counts the wait of one client as a gap of the whole workload, although others were served meanwhile.
     pub fn waited(&self, from: Duration, to: Duration) {
         self.lock().note_gap(ALL, from, to);
+    }
+
+    /// Lets the first gap of the workload begin at this time, because no request is due earlier.
+    pub fn begins_at(&self, time: Duration) {
+        self.lock().tally(ALL).last_yes = time;
+    }
+
+    /// The answers since the last call, and the gap that lasts now. `None` before the workload's first request, and after its end.
+    pub(crate) fn observe(&self) -> Option<Observation> {
+        let mut inner = self.lock();
+        let now = self.now().min(inner.ends);
+        let next = Observation { from_us: us(now), ..Observation::default() };
+        let mut recent = Observation { to_us: us(now), ..std::mem::replace(&mut inner.recent, next) };
+
+        let all = inner.tally(ALL);
+        if all.sent() + all.unsent == 0 || recent.from_us == recent.to_us {
+            return None;
+        }
+
+        recent.note_pause(us(all.last_yes), us(now));
+        for (label, usual) in inner.parts.clone() {
+            recent.note_pause(us(inner.tally(&label).last_yes + usual), us(now));
+        }
+        Some(recent)
     }
 
     pub(crate) fn ends_at(&self, time: Duration) {

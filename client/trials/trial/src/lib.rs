@@ -17,6 +17,7 @@ mod orders;
 pub mod preset;
 pub mod schedule;
 mod server;
+mod sockets;
 mod trial;
 mod verdict;
 

@@ -7,6 +7,7 @@ use crate::trial::Trial;
 use futures_util::future::join_all;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
+use plait_load::client::Connection as _;
 use plait_load::{Answer, Cause, Draws, End, Outcome, Txn, Workload};
 use serde_json::Value;
 use std::cell::{Cell, RefCell};
@@ -111,7 +112,7 @@ impl Load {
             };
             connection.deadline = deadline;
             for statement in &schema {
-                match connection.ask(statement, false).await {
+                match connection.ask(statement).await {
                     Answer::Done(_) => {}
                     Answer::Refused { code, text } => {
                         let why = format!("{}: error {code}: {text}", server.name);

@@ -1,5 +1,6 @@
 //! The trials that have a command of their own.
 
+pub mod buyers;
 pub mod drill;
 pub mod load;
 pub mod own;

@@ -3,6 +3,7 @@
 use crate::follow::Follower;
 use crate::ledger::{ALL, Ledger, Mark, Tally};
 use crate::verdict::Verdict;
+use plait_control::clients::Witness;
 use plait_control::cluster::service_word;
 use plait_control::context::{Context, Step};
 use plait_control::events::{self, Event, Incident};
@@ -40,6 +41,8 @@ pub struct Setup {
     pub is_foreign: bool,
     /// True if the judge needs the whole history.
     pub keeps_all: bool,
+    /// The kind of its requests, for the explanations of faults.
+    pub witness: Witness,
 }
 
 pub struct Trial {
@@ -126,10 +129,15 @@ impl Trial {
         let bytes_max = if setup.keeps_all { u64::MAX } else { HISTORY_BYTES_MAX };
         let began_us = events::now_us();
         let ledger = Ledger::new(Box::new(BufWriter::new(file)), setup.processes, bytes_max);
-        let follower =
-            (!setup.is_foreign).then(|| Follower::start(ctx.place.clone(), ledger.clone(), began_us));
+        let follower = (!setup.is_foreign)
+            .then(|| Follower::start(ctx.place.clone(), ledger.clone(), began_us, setup.witness));
         let (follower, end) = (Mutex::new(follower), watch::Sender::new(Duration::MAX));
         Ok(Trial { ctx: ctx.clone(), ledger, dir, setup, began_us, follower, end })
+    }
+
+    /// True once no more requests are due.
+    pub fn is_over(&self) -> bool {
+        self.ledger.now() >= *self.end.borrow()
     }
 
     /// Lets no request be due from `time` on.

@@ -1,8 +1,10 @@
 //! A probe goes a client's way: a new connection, a login and a write, within a deadline.
 
 use super::States;
+use crate::clients::{self, Counts, Observation, Witness};
 use crate::cluster::{self, Login};
 use crate::context::Context;
+use crate::events;
 use crate::fail::Finding;
 use crate::real::sql::{Session, UNKNOWN_DATABASE};
 use crate::service::Provider;
@@ -123,6 +125,25 @@ impl Probe {
     }
 }
 
+/// Adds a health check to the clients' record. It has succeeded if each write that it tried was acknowledged.
+fn record(ctx: &Context, services: &[Probe; 3], from_us: u64) {
+    let has_failed = services.iter().any(|probe| probe.failure().is_some());
+    if !has_failed && !services.iter().any(Probe::is_confirmed) {
+        return;
+    }
+
+    let to_us = events::now_us();
+    let observation = Observation {
+        witness: Witness::HealthCheck,
+        from_us,
+        to_us,
+        counts: Counts { acknowledged: u64::from(!has_failed), refused: u64::from(has_failed), unknown: 0 },
+        slowest_us: to_us.saturating_sub(from_us),
+        ..Observation::default()
+    };
+    clients::record(&ctx.place, &observation);
+}
+
 /// The probes of one look at a cluster.
 #[derive(Debug, Clone)]
 pub struct Probes {
@@ -139,13 +160,17 @@ impl Probes {
         let claimants =
             states.cluster.slots().iter().copied().filter(|slot| states.claims(sql.service(), *slot));
 
-        let (sql, cache, files, nodes) = tokio::join!(
-            Probe::send(ctx, states, sql, None),
-            Probe::send(ctx, states, cache, None),
-            Probe::send(ctx, states, files, None),
-            join_all(claimants.map(at_node).collect::<Vec<_>>()),
-        );
-        Probes { services: [sql, cache, files], nodes }
+        let of_services = async {
+            let from_us = events::now_us();
+            let send = |provider| Probe::send(ctx, states, provider, None);
+            let services: [Probe; 3] = tokio::join!(send(sql), send(cache), send(files)).into();
+            record(ctx, &services, from_us);
+            services
+        };
+
+        let (services, nodes) =
+            tokio::join!(of_services, join_all(claimants.map(at_node).collect::<Vec<_>>()));
+        Probes { services, nodes }
     }
 
     /// Drops all confirmations, because a server has failed since.

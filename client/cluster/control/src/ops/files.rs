@@ -77,6 +77,11 @@ pub fn refused(status: &tonic::Status) -> Fail {
     })
 }
 
+/// True if a node has answered that a path does not exist.
+pub fn is_missing(status: &tonic::Status) -> bool {
+    status.code() == tonic::Code::NotFound
+}
+
 /// The entries of a directory, or the one entry of a file.
 pub async fn list(client: &mut Client, path: &str) -> Res<Vec<wire::Entry>> {
     let path = wire::Path { path: path.to_owned() };

@@ -67,7 +67,7 @@ pub async fn one(ctx: &Context, slot: Slot) -> Res<Vec<String>> {
 pub async fn everything(ctx: &Context) -> Res<()> {
     all(ctx).await?;
 
-    let mut result = Ok(());
+    let mut result = super::buyers::revive_model(&ctx.place);
     for view in talk::units(&ctx.place).await?.iter().filter(|view| view.planned) {
         let deed = match view.state {
             NodeState::Running => continue,

@@ -19,6 +19,9 @@ pub fn drain_max(ctx: &Context) -> Duration {
 
 /// Kills, stops, pauses, resumes or starts one program. It does not wait until a started one is ready.
 pub async fn act(ctx: &Context, unit: &str, deed: Deed) -> Res<Done> {
+    if let Some(done) = super::buyers::act(&ctx.place, unit, deed) {
+        return done;
+    }
     talk::deed(&ctx.place, &Ask::Act { unit: unit.to_owned(), deed }, drain_max(ctx)).await
 }
 

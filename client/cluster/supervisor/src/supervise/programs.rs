@@ -308,7 +308,9 @@ impl Supervisor {
             self.programs(|_| true).iter().map(|id| self.planned(*id).name.clone()).collect();
         let what = format!("there is no unit '{name}'");
         if names.is_empty() {
-            return Fail::state(what, "no site runs on this cluster").next("start one: plait site up");
+            return Fail::state(what, "no site runs on this cluster").next("start one: plait site up").next(
+                "or let buyers come, who bring a model of its CDN and balancers: plait load buyers --detach",
+            );
         }
         let fail = Fail::usage(what, format!("the units are {}", names.join(", ")));
         match nearest(name, names.iter().map(String::as_str)) {

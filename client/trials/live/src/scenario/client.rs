@@ -7,15 +7,20 @@ use plait_control::context::Context;
 use plait_control::ops;
 use plait_control::process::Process;
 use plait_control::real::sql;
-use plait_control::service::open_cache;
+use plait_control::service::{Services, open_cache};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_library::{Rows, Value, resp};
+use plait_load::{Commit, Outcome};
 use plait_proto::doors;
 use plait_scenario::{Answer, Call, Service};
 
 pub enum Client {
-    Sql(mysql_async::Conn),
+    /// `is_plait` is false for the real Galera.
+    Sql {
+        connection: mysql_async::Conn,
+        is_plait: bool,
+    },
     Cache(resp::AsyncConnection),
     Files(Box<ops::files::Client>),
 }
@@ -50,6 +55,21 @@ fn sql_result(result: Rows) -> Answer {
     Answer::rows(result.rows.into_iter().map(|row| row.into_iter().map(cell).collect()).collect())
 }
 
+async fn ask_sql(connection: &mut mysql_async::Conn, is_plait: bool, text: &str) -> Answer {
+    // Plait's nodes know the outcome of an interrupted statement, and give the error that the simulator shows.
+    let commit = if is_plait { Commit::Never } else { sql::commit_of(connection, text.as_bytes()) };
+
+    match sql::ask(connection, text.as_bytes()).await {
+        Ok(reply) => reply.results.into_iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by),
+        Err(mysql_async::Error::Server(error))
+            if Outcome::of_sql_error(error.code, commit) == Outcome::No =>
+        {
+            Answer::refused(error.code, error.message)
+        }
+        Err(_) => Answer::Unknown,
+    }
+}
+
 fn disconnected<E>(_: E) -> Answer {
     Answer::Disconnected
 }
@@ -61,9 +81,10 @@ impl Client {
         match service {
             Service::Sql => {
                 let Login { user, password, database } = Login::told(&ctx.place).map_err(disconnected)?;
+                let is_plait = Services::at(&ctx.place).map_err(disconnected)?.sql.is_strict();
                 let relay = Relay::to(block.sql(node)).await.map_err(disconnected)?;
                 match sql::connect("127.0.0.1", relay.port, [&user, &password, &database]).await {
-                    Ok(connection) => Ok((Client::Sql(connection), Remote::Socket(relay))),
+                    Ok(connection) => Ok((Client::Sql { connection, is_plait }, Remote::Socket(relay))),
                     Err(mysql_async::Error::Server(error)) => Err(Answer::refused(error.code, error.message)),
                     Err(_) => Err(Answer::Disconnected),
                 }
@@ -85,20 +106,14 @@ impl Client {
     }
 
     pub fn is_in_transaction(&self) -> bool {
-        matches!(self, Client::Sql(connection) if sql::is_in_transaction(connection) == Some(true))
+        matches!(self, Client::Sql { connection, .. } if sql::is_in_transaction(connection) == Some(true))
     }
 
     pub async fn call(&mut self, call: &Call) -> Answer {
         match (self, call) {
-            (Client::Sql(connection), Call::Sql(text)) => match sql::ask(connection, text.as_bytes()).await {
-                Ok(reply) => {
-                    reply.results.into_iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by)
-                }
-                Err(mysql_async::Error::Server(error)) if error.code != sql::OUTCOME_UNKNOWN => {
-                    Answer::refused(error.code, error.message)
-                }
-                Err(_) => Answer::Unknown,
-            },
+            (Client::Sql { connection, is_plait }, Call::Sql(text)) => {
+                ask_sql(connection, *is_plait, text).await
+            }
             (Client::Cache(connection), Call::Cache(words)) => {
                 let reply = connection.ask_encoded(&resp::encode(words)).await;
                 reply.map_or(Answer::Unknown, |reply| Answer::of_cache(words, reply))

@@ -43,6 +43,11 @@ async fn run(client: &mut Client, request: &str) -> Res<Vec<Option<String>>> {
                 wire::WriteRequest { path, bytes, marks_last: true, last: true, ..Default::default() };
             client.write(tokio_stream::once(write)).await.map_err(|status| files::refused(&status))?;
         }
+        ["exists", _] => match client.stat(wire::Path { path }).await {
+            Ok(_) => row.push(Some("1".to_owned())),
+            Err(status) if files::is_missing(&status) => {}
+            Err(status) => return Err(files::refused(&status)),
+        },
         // A file counts only if its content is right.
         ["all", _] => {
             for entry in files::list(client, &path).await? {

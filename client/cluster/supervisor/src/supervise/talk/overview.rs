@@ -47,14 +47,25 @@ pub struct UnitView {
 pub enum Work {
     /// `plait load shop`.
     Shop { span_ms: u64, rate: u32 },
+    /// `plait load buyers`.
+    Buyers { span_ms: u64, rate: u32, has_one_writer: bool },
 }
 
 impl Work {
     /// The command of `plait` that does this work.
     pub fn words(&self) -> Vec<String> {
-        let Work::Shop { span_ms, rate } = self;
+        let (name, span_ms, rate) = match self {
+            Work::Shop { span_ms, rate } => ("shop", span_ms, rate),
+            Work::Buyers { span_ms, rate, .. } => ("buyers", span_ms, rate),
+        };
         let span = if span_ms % 1000 == 0 { format!("{}s", span_ms / 1000) } else { format!("{span_ms}ms") };
-        ["load", "shop", "--for", &span, "--rate", &rate.to_string()].map(str::to_owned).into()
+
+        let mut words =
+            Vec::from(["load", name, "--for", &span, "--rate", &rate.to_string()].map(str::to_owned));
+        if matches!(self, Work::Buyers { has_one_writer: true, .. }) {
+            words.push("--one-writer".to_owned());
+        }
+        words
     }
 }
 

@@ -37,4 +37,4 @@ try {
     error_log("$route has failed: $error");
     $response = Response::problem(500, 'Something went wrong', 'Please try again. No order is placed twice.');
 }
-$response->send();
+$response->with('Server-Timing', Timing::header())->send();

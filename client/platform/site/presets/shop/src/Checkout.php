@@ -60,19 +60,21 @@ final class Checkout
         }
         $lines = $this->lines();
         if ($lines !== []) {
-            $this->orders->place($key, $name, $email, $lines);
+            Timing::of('database', 'stores the order', fn () => $this->orders->place($key, $name, $email, $lines));
         }
         $order = $this->orders->find($key);
         if ($order === null) {
             return Response::redirect('/cart');
         }
+        $writer = $this->orders->writer();
+        Timing::of('files', "writes invoice {$order['id']}", fn () => $this->orders->writeInvoice($order['id']));
         $this->orders->finish($order);
         // An old form that is sent again must not empty the next cart.
         if (Session::get('ordered') !== $key) {
             Session::set('ordered', $key);
             Session::setCart([]);
         }
-        return Response::redirect("/order/$key");
+        return Response::redirect("/order/$key")->with('X-Order', $order['id'])->with('X-Order-Writer', $writer);
     }
 
     public function receipt(string $key): Response

@@ -75,6 +75,29 @@ final class Orders
         }
     }
 
+    /** The node whose database takes this request's writes. */
+    public function writer(): string
+    {
+        return $this->database->rows('SELECT @@wsrep_node_name AS name')[0]['name'];
+    }
+
+    /** A repeat writes the same bytes over the old ones, so the file is never empty in between. */
+    public function writeInvoice(string $id): void
+    {
+        $directory = __DIR__ . '/../var/invoices';
+        try {
+            is_dir($directory) || mkdir($directory);
+        } catch (\ErrorException) {
+            // Another node has just made it. After any other failure, the next step fails too.
+        }
+
+        $file = fopen("$directory/$id", 'c');
+        $isStored = $file !== false && fwrite($file, "invoice $id\n") !== false && fsync($file) && fclose($file);
+        if (!$isStored) {
+            throw new \RuntimeException("the invoice $id is not stored");
+        }
+    }
+
     /**
      * Has an order paid, and puts it into the queue. The cron job repeats whatever fails here.
      *

@@ -45,20 +45,20 @@ final class Session
     public static function close(): void
     {
         if (session_status() === PHP_SESSION_ACTIVE) {
-            session_write_close();
+            Timing::of('cache', 'stores the session', session_write_close(...));
         }
     }
 
     private static function open(): void
     {
         if (session_status() !== PHP_SESSION_ACTIVE) {
-            session_start([
+            Timing::of('cache', 'reads the session', static fn (): bool => session_start([
                 'name' => 'shop',
                 'cookie_httponly' => true,
                 'cookie_samesite' => 'Lax',
                 'cache_limiter' => '',
                 'gc_maxlifetime' => 86400,
-            ]);
+            ]));
             $_SESSION['visitor'] ??= bin2hex(random_bytes(12));
         }
     }

@@ -37,7 +37,8 @@ final class Storefront
 
     public function product(string $id): Response
     {
-        $product = $this->catalogue->some([(int) $id])[0] ?? null;
+        $found = Timing::of('database', 'reads the product', fn (): array => $this->catalogue->some([(int) $id]));
+        $product = $found[0] ?? null;
         if ($product === null) {
             return Response::notFound();
         }
