@@ -110,8 +110,7 @@ pub fn incidents(events: &[Event]) -> Vec<Incident> {
             let mut group: Vec<(usize, &Event)> =
                 near.enumerate().filter(|(_, e)| e.name == event.name).collect();
             group.extend(group.is_empty().then_some((0, event)));
-            let last = at + group[group.len() - 1].0;
-            taken = Some((&event.name, last));
+            taken = Some((&event.name, at + group[group.len() - 1].0));
             let mut nodes: Vec<String> = group.iter().map(|(_, event)| event.who.clone()).collect();
             nodes.sort();
             nodes.dedup();
@@ -120,7 +119,9 @@ pub fn incidents(events: &[Event]) -> Vec<Incident> {
                     e.who == *node
                         && (e.name == "process_started" || kind == Kind::Frozen && e.name == "resumed")
                 };
-                events[last + 1..].iter().find(ends).map(|event| event.wall_us)
+                // In a quick rolling restart, the first node is back before the last one stops.
+                let own = group.iter().rfind(|(_, event)| event.who == *node).map_or(0, |(after, _)| *after);
+                later[own + 1..].iter().find(ends).map(|event| event.wall_us)
             };
             let to_us =
                 nodes.iter().map(back).collect::<Option<Vec<u64>>>().and_then(|all| all.into_iter().max());

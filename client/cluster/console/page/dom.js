@@ -66,6 +66,12 @@ export const count = (n) => String(Math.round(n)).replace(/\B(?=(\d{3})+$)/g, ",
 /** @param {number} ms @returns {string} */
 export const took = (ms) => (ms >= 1000 ? `${(ms / 1000).toFixed(2)} s` : `${ms.toFixed(ms >= 100 ? 0 : ms >= 10 ? 1 : 2)} ms`);
 
+/** @param {number} ms @returns {string} */
+export const seconds = (ms) => `${(ms / 1000).toFixed(ms >= 10000 ? 0 : ms >= 1000 ? 1 : 2)} s`;
+
+/** Joins names, as in `n1, n2 and n3`. @param {string[]} names @returns {string} */
+export const listed = (names) => (names.length > 1 ? `${names.slice(0, -1).join(", ")} and ${names.at(-1)}` : names.join());
+
 /** The local time of day, or the time since a simulated run began, with this many digits of a second. @param {number} at @param {number} digits @returns {string} */
 export function clock(at, digits = 0) {
   const date = new Date(at);

@@ -135,7 +135,7 @@ export function paintLabs(state) {
     await labAct({ do: "reset" }, "The lab has ended, and its cluster is being removed.");
     history.back();
   };
-  fill(labBody, el("h3", {}, `Lab ${lab.number ?? lab.id}: ${lab.title}`), introduction(lab.markup),
+  fill(labBody, el("h2", {}, `Lab ${lab.number ?? lab.id}: ${lab.title}`), introduction(lab.markup),
     ...(lab.prediction === null ? [labQuestion(state, lab)] : labWork(lab)),
     el("div", { class: "buttons" }, acting(button("Begin again", () => startLab(lab.id))), acting(button("End the lab", end))),
     el("details", {}, el("summary", {}, "All labs"), ...labList(state)));

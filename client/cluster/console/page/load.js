@@ -7,7 +7,7 @@ const VERDICTS = { valid: "✓ Valid", invalid: "✕ Invalid", unknown: "? Unkno
 
 /** A column for each service, because the card is narrow. @param {Services} services @returns {HTMLElement} */
 function outcomes(services) {
-  return table(["", ...services.map((one) => one.service.replace("file store", "files"))], [
+  return table(["outcome", ...services.map((one) => one.service.replace("file store", "files"))], [
     ["acknowledged", ...services.map((one) => count(one.yes))],
     ["refused", ...services.map((one) => count(one.no))],
     ["unknown", ...services.map((one) => count(one.unknown))],
@@ -16,22 +16,37 @@ function outcomes(services) {
   ]);
 }
 
+/** @param {Record<string, OutcomeCounts>} steps @returns {HTMLElement} */
+function outcomesOfBuyers(steps) {
+  const row = (/** @type {keyof OutcomeCounts} */ outcome) => [outcome, ...["page", "cart", "order"].map((step) => count(steps[step][outcome]))];
+  return table(["outcome", "pages", "carts", "orders"], [row("acknowledged"), row("refused"), row("unknown")]);
+}
+
+/** @param {NonNullable<Job["result"]>} result @returns {(HTMLElement | false)[]} */
+function figuresOf({ services, steps, longest_pause_s: pauseS = 0, longest_pause_because: because }) {
+  if (steps) return [outcomesOfBuyers(steps), el("p", { class: "soft" }, `The longest pause took ${took(pauseS * 1000)}${because ? `, when ${because}` : ""}.`)];
+
+  const worst = (services ?? []).reduce((a, b) => (b.longest_pause_s > a.longest_pause_s ? b : a));
+  return [outcomes(services ?? []),
+    worst.longest_pause_because !== null && el("p", { class: "soft" }, `The longest pause came when ${worst.longest_pause_because}.`)];
+}
+
 /** @param {Job | null} job @returns {void} */
 export function showLoad(job) {
   const box = byId("load");
-  box.hidden = !job;
+  const [step, result] = [job?.steps.at(-1), job?.result];
+  // The picture shows the buyers for as long as they come.
+  box.hidden = !job || (job.state === "running" && Boolean(job.command?.includes("buyers")) && step?.step !== "check");
   if (!job) return;
-  const [step, result] = [job.steps.at(-1), job.result];
   if (job.state === "running") {
-    fill(box, el("h2", {}, "A shop writes to all three services"), el("progress", { value: step?.figures?.done ?? null, "aria-label": "Progress of the load" }),
+    fill(box, el("h2", {}, "A load is under way"), el("progress", { value: step?.figures?.done ?? null, "aria-label": "Progress of the load" }),
       el("p", { class: "soft" }, step?.text ?? "starting"));
-  } else if (result?.services) {
+  } else if (result?.services || result?.steps) {
     const verdict = /** @type {keyof VERDICTS} */ (result.verdict);
-    const worst = result.services.reduce((a, b) => (b.longest_pause_s > a.longest_pause_s ? b : a));
-    fill(box, el("h2", { id: "verdict", class: verdict === "valid" ? "good" : "bad", role: "status" }, VERDICTS[verdict]), el("p", {}, `${(result.sentence ?? "").replace(/^./, (first) => first.toUpperCase())}.`),
-      el("p", { class: "soft" }, `It ran on ${result.covers}.`),
-      outcomes(result.services),
-      worst.longest_pause_because !== null && el("p", { class: "soft" }, `The longest pause came when ${worst.longest_pause_because}.`));
+    fill(box,
+      el("div", { role: "status" }, el("h2", { id: "verdict", class: verdict === "valid" ? "good" : "bad" }, VERDICTS[verdict])),
+      el("p", {}, `${(result.sentence ?? "").replace(/^./, (first) => first.toUpperCase())}.`),
+      el("p", { class: "soft" }, `It ran on ${result.covers}.`), ...figuresOf(result));
   } else {
     fill(box, el("h2", { class: "bad" }, "The load has no verdict"), el("p", {}, result ? `${result.what}: ${result.why}` : "Its process ended early."));
   }

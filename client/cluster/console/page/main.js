@@ -1,8 +1,9 @@
 // Decides which moment the page shows, the present or one of the past, and passes it to all parts.
-import { button, byId, clock, keepOneNode, setText, switchTheme } from "./dom.js";
+import { button, byId, clock, keepOneNode, listed, setText, switchTheme } from "./dom.js";
 import { address, follow, frameAt, known, recording } from "./source.js";
 import { allowActions } from "./commands.js";
-import { showCluster } from "./cluster.js";
+import { moveDots } from "./dots.js";
+import { showShop } from "./shop.js";
 import { followSite } from "./site.js";
 import { followProject } from "./environments.js";
 import { showLog } from "./ribbons.js";
@@ -13,6 +14,8 @@ import { followRisks } from "./risks.js";
 import { loadLabs } from "./labs.js";
 
 const PLAY_EVERY_MS = 100;
+/** A request reaches the page with the next frame. So the dots run this far behind the present. */
+const DOTS_BEHIND_MS = 450;
 const WINDOW_MIN_MS = 15000;
 /** @type {Record<string, string>} */
 const TROUBLES = {
@@ -26,6 +29,31 @@ const windowChoice = /** @type {HTMLSelectElement} */ (byId("window"));
 let past = null;
 let isPlaying = false;
 let isPaintDue = false;
+/** The moment of the dots, less the page's own clock. `null` while the time stands still. @type {number | null} */
+let dotsOffset = null;
+
+/** Lets the dots go on from this moment. A small correction would only make them jerk. @param {number} at @param {boolean} isRunning @returns {void} */
+function setDotsClock(at, isRunning) {
+  const offset = at - performance.now();
+  if (!isRunning) dotsOffset = null;
+  else if (dotsOffset === null || Math.abs(offset - dotsOffset) > DOTS_BEHIND_MS / 2) dotsOffset = offset;
+  moveDots(dotsOffset === null ? at : performance.now() + dotsOffset);
+}
+
+/** @returns {void} */
+function animateDots() {
+  if (dotsOffset !== null) moveDots(performance.now() + dotsOffset);
+  requestAnimationFrame(animateDots);
+}
+
+/** Says which services are missing from the log. @param {Cluster} cluster @returns {void} */
+function showRealNote({ nodes: [node] }) {
+  const services = /** @type {const} */ (["database", "cache", "files"]);
+  const programs = services.flatMap((service) => node[service].program ?? []);
+  byId("real-note").hidden = !programs.length;
+  setText(byId("real-note"), `Plait's log has no write of ${listed(programs)}, which replicate by themselves. The roles and charts in this view are those of Plait's own nodes.`);
+  for (const service of services) byId(`${service}-key`).hidden = Boolean(node[service].program);
+}
 
 async function paint() {
   const [wanted, newest] = [past, known.frames.at(-1)];
@@ -45,7 +73,12 @@ async function paint() {
     const length = Math.max(Math.min(Number(windowChoice.value) || Infinity, end - first), WINDOW_MIN_MS);
     // The steps of the slider are counted from its minimum, and its last step must be the end.
     const from = end - Math.ceil(length / 250) * 250;
-    showCluster(trouble && !past ? { ...frame.cluster, sentence: trouble } : frame.cluster);
+    const at = past?.at ?? end;
+    const { stories, requests, points } = known;
+    const present = trouble && !past ? { cluster: { ...frame.cluster, sentence: trouble }, shop: null } : { cluster: frame.cluster, shop: frame.shop ?? null };
+    showShop({ ...present, at, stories, requests, points }, { from, to: end, cursor: past?.at ?? null });
+    setDotsClock(past ? at : at - DOTS_BEHIND_MS, past ? isPlaying : !trouble);
+    showRealNote(frame.cluster);
     showLog(frame.log);
     showStories(past ? past.at : Infinity);
     if (recording) showLoad(past?.at === end ? known.job : null);
@@ -112,6 +145,7 @@ byId("live").addEventListener("click", () => {
   travel(past && past.at < past.end ? past.at : 0);
 });
 byId("theme").addEventListener("click", switchTheme);
+animateDots();
 follow((part) => {
   if (part === "hello" && known.hello) greet(known.hello);
   if (part === "site") followSite();

@@ -33,6 +33,7 @@ let followed = null;
 export function showPath(write) {
   followed = write;
   const [stages, width] = [stagesOf(write), byId("path").clientWidth];
+  if (!width) return;
   const [lanes, end] = [["client", ...NODES], Math.max(stages.at(-1)?.us ?? 0, 1)];
   const shapes = lanes.flatMap((lane, row) => {
     const y = 12 + 22 * row;

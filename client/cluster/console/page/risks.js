@@ -12,7 +12,7 @@ function riskSection(risks) {
   const [{ rule, title, consequence, remedy, show }] = risks;
   const entry = (/** @type {Risk} */ { table, statement, detail }) =>
     el("li", {}, table !== null && el("strong", {}, `${table} `), statement !== null && el("code", {}, `${statement} `), el("span", { class: "soft" }, detail));
-  return el("section", {}, el("h3", {}, `${title} `, el("span", { class: "tag weak" }, rule)), el("ul", {}, ...risks.map(entry)),
+  return el("section", {}, el("h2", {}, `${title} `, el("span", { class: "tag weak" }, rule)), el("ul", {}, ...risks.map(entry)),
     el("p", {}, consequence), el("p", {}, `Remedy: ${remedy}`),
     el("details", {}, el("summary", {}, "See it on the real server"), el("pre", {}, show.join("\n"))));
 }

@@ -1,9 +1,10 @@
 // The source of everything that the page shows: the console's stream, or a recording inside the page.
 import { byId } from "./dom.js";
 
-const FRAMES_MAX = 1200;
+const FRAMES_MAX = 240;
 const POINTS_MAX = 20000;
 const EVENTS_MAX = 2000;
+const REQUESTS_MAX = 12000;
 const RETRY_MS = 400;
 const STAY_EVERY_MS = 30000;
 
@@ -21,8 +22,8 @@ export const known = {
   /** @type {Happening[]} */ events: [],
   /** @type {Story[]} */ stories: [],
   /** @type {Job | null} */ job: null,
+  /** The buyers' requests that have ended, in the order of their ends. @type {BuyerRequest[]} */ requests: [],
   hasSite: false,
-  /** @type {Site | null} */ site: null,
 };
 
 /** @param {string} route @returns {string} */
@@ -51,6 +52,12 @@ function append(list, more, max) {
 function addPoints(points) {
   const last = known.points.at(-1)?.at ?? 0;
   append(known.points, points.filter((point) => point.at > last), POINTS_MAX);
+}
+
+/** A stream that is opened again sends the console's whole past. @param {BuyerRequest[]} requests @returns {void} */
+function addRequests(requests) {
+  const isKnown = (/** @type {BuyerRequest} */ request) => known.requests.at(-1)?.from === request.from && known.requests.at(-1)?.step === request.step;
+  append(known.requests, requests.slice(requests.findLastIndex(isKnown) + 1), REQUESTS_MAX);
 }
 
 /** @param {SentFrame} sent @returns {void} */
@@ -87,6 +94,7 @@ export function follow(changed) {
     stories: (stories) => (known.stories = stories),
     job: (job) => (known.job = job),
     site: (hasSite) => (known.hasSite = hasSite),
+    requests: addRequests,
     frame: addFrame,
   };
   /** @param {string} link @returns {void} */

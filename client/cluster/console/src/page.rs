@@ -11,17 +11,26 @@ use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
 const MARKUP: &str = include_str!("../page/index.html");
-const STYLE: &str = include_str!("../page/style.css");
-const SCRIPTS: [&str; 15] = [
+const STYLES: [&str; 2] = [include_str!("../page/style.css"), include_str!("../page/picture.css")];
+const SCRIPTS: [&str; 24] = [
     include_str!("../page/dom.js"),
     include_str!("../page/source.js"),
     include_str!("../page/commands.js"),
-    include_str!("../page/cluster.js"),
+    include_str!("../page/views.js"),
+    include_str!("../page/timeline.js"),
+    include_str!("../page/banner.js"),
+    include_str!("../page/units.js"),
+    include_str!("../page/machine.js"),
+    include_str!("../page/picture.js"),
+    include_str!("../page/wires.js"),
+    include_str!("../page/dots.js"),
+    include_str!("../page/request.js"),
+    include_str!("../page/seen.js"),
+    include_str!("../page/shop.js"),
     include_str!("../page/site.js"),
     include_str!("../page/environments.js"),
     include_str!("../page/path.js"),
     include_str!("../page/ribbons.js"),
-    include_str!("../page/timeline.js"),
     include_str!("../page/stories.js"),
     include_str!("../page/load.js"),
     include_str!("../page/sql.js"),
@@ -30,11 +39,18 @@ const SCRIPTS: [&str; 15] = [
     include_str!("../page/main.js"),
 ];
 
+/// True for an import, and for a line that is one comment. The types in those are a fifth of the scripts.
+fn is_left_out(line: &str) -> bool {
+    let text = line.trim_start();
+    let is_block_comment = text.starts_with("/**") && text.find("*/") == Some(text.len() - 2);
+    line.starts_with("import ") || text.starts_with("//") || is_block_comment
+}
+
 fn document(connect: &str, recording: &str) -> String {
-    let lines = SCRIPTS.iter().flat_map(|script| script.lines()).filter(|line| !line.starts_with("import "));
+    let lines = SCRIPTS.iter().flat_map(|script| script.lines()).filter(|line| !is_left_out(line));
     let script: String =
         lines.flat_map(|line| [line.strip_prefix("export ").unwrap_or(line), "\n"]).collect();
-    let style = STYLE.replace('\r', "");
+    let style = STYLES.concat().replace('\r', "");
     let hash = |text: &str| base64::engine::general_purpose::STANDARD.encode(Sha256::digest(text));
     let policy = format!(
         "default-src 'none'; script-src 'sha256-{}'; style-src 'sha256-{}'; img-src data:; connect-src {connect}; base-uri 'none'; form-action 'none'",

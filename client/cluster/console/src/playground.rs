@@ -22,11 +22,14 @@ macro_rules! files {
 }
 
 const FILES: &[(&str, &str)] = files!(
-    "style.css" "dom.js" "source.js" "commands.js" "cluster.js" "path.js" "ribbons.js" "timeline.js" "stories.js" "load.js"
+    "style.css" "picture.css" "dom.js" "source.js" "commands.js" "views.js" "banner.js" "units.js" "machine.js" "picture.js"
+    "wires.js" "dots.js" "request.js" "seen.js" "shop.js" "path.js" "ribbons.js" "timeline.js" "stories.js" "load.js"
     "sql.js" "labs.js" "play/index.html" "play/style.css" "play/main.js" "play/host.js" "play/worker.js" "play/module.js"
-    "play/link.js" "play/run.js" "play/routes.js" "play/controls.js" "play/insides.js" "play/messages.js" "play/prompts.js"
-    "play/challenges.js" "play/sharing.js" "play/tour.js" "play/tour-steps.js" "play/tour.css" "play/logs.js"
-    "play/logs.css" "play/traffic.js" "play/scenario.js"
+    "play/link.js" "play/run.js" "play/routes.js" "play/controls.js" "play/nodes.js" "play/insides.js" "play/messages.js"
+    "play/prompts.js" "play/challenges.js" "play/sharing.js" "play/tour.js" "play/tour-steps.js" "play/tour.css"
+    "play/logs.js" "play/logs.css" "play/traffic.js" "play/scenario.js" "play/lesson.js" "play/lesson.css"
+    "play/teaching.js" "play/measuring.js" "play/lessons.js" "play/lessons-machines.js" "play/lessons-data.js"
+    "play/replay.js" "play/recorded-kill.json"
 );
 
 /// The WebAssembly module, if it is installed or built beside this program. It has the planted bugs, which a release

@@ -85,8 +85,8 @@ impl Tally {
 /// The load that runs, or the last one.
 #[derive(Default)]
 pub struct Job {
-    /// The name of its requests, if the page shows its progress.
-    shown_as: Option<&'static str>,
+    /// Its command and the name of its requests, if the page shows it.
+    shown_as: Option<(&'static str, &'static str)>,
     is_ending: bool,
     pub tally: Tally,
     result: Option<Value>,
@@ -95,12 +95,12 @@ pub struct Job {
 impl Job {
     /// The shop as the console shows it.
     pub fn json(&self) -> Option<Value> {
-        let requests = self.shown_as?;
+        let (command, requests) = self.shown_as?;
         let [yes, no, unknown] = [self.tally.yes, self.tally.no, self.tally.unknown].map(count);
         let steps =
             json!([{ "text": format!("{yes} {requests} acknowledged, {no} refused, {unknown} unknown") }]);
         let state = if self.result.is_some() { "ended" } else { "running" };
-        Some(json!({ "state": state, "steps": steps, "result": self.result }))
+        Some(json!({ "command": command, "state": state, "steps": steps, "result": self.result }))
     }
 }
 
@@ -120,8 +120,8 @@ pub async fn run(hand: &Hand, work: Work) -> Res<Value> {
         return Err(Fail::state("this load is not started", "another load is running").next("end-load"));
     }
     let shown_as = match work {
-        Work::Buyers { .. } => Some("orders"),
-        Work::Shop { .. } => Some("writes"),
+        Work::Buyers { .. } => Some(("load buyers", "orders")),
+        Work::Shop { .. } => Some(("load shop", "writes")),
         _ => None,
     };
     hand.stage().job = Some(Job { shown_as, ..Job::default() });

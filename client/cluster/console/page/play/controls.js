@@ -27,6 +27,7 @@ const slider = el("input", { id: "slider", type: "range", min: 0, step: "any", "
 const moment = el("output", { id: "moment", "aria-live": "off" });
 const latest = el("p", { id: "latest", class: "soft" });
 playButton.className = "main";
+for (const part of [...steps, filter, latest]) part.dataset.views = "inside sql";
 byId("controls").append(playButton, speed, steps[0], steps[1], filter, steps[2], slider, moment, el("div", { id: "news" }, latest));
 
 /** The moment that the slider has asked for, until the page is there. @type {number | null} */

@@ -2,8 +2,19 @@
 
 const hosts = (document.documentElement.dataset.hosts ?? "").split(" ");
 const tab = Math.random().toString(36).slice(2);
+
+/** plait.html holds the files that the site has beside its page. @param {string} name @returns {string} the file's address */
+export const addressOf = (name) => document.getElementById(`file:${name}`)?.textContent ?? new URL(name, location.href).href;
+
 /** @returns {Worker} */
-const startWorker = () => new Worker(new URL("worker.js", import.meta.url), { type: "module" });
+function startWorker() {
+  // A page that comes from a file can start a worker only from a blob, and not as a module.
+  const script = document.getElementById("file:play/worker.js")?.textContent;
+  const started = script ? new Worker(URL.createObjectURL(new Blob([script]))) : new Worker(addressOf("play/worker.js"), { type: "module" });
+  started.postMessage(addressOf("plait.wasm"));
+  return started;
+}
+
 let worker = hosts.includes("native") ? null : startWorker();
 
 export const hasModule = hosts.includes("module");

@@ -1,8 +1,8 @@
-// Adds the protocol to each of the console's nodes: its role in an election, its timers, and a button that lets it lead.
+// Adds the protocol to each node: its role in an election, its timers, and a button that lets it lead.
 import { NODES, byId, setText } from "../dom.js";
 import { commandButton } from "../commands.js";
 import { makeFacts } from "./logs.js";
-import "../cluster.js";
+import "./nodes.js";
 
 const views = NODES.map((name) => {
   const card = byId(`node-${name}`);

@@ -1,5 +1,6 @@
 // A run as the part of an address after `#`: `run=` and its JSON, in zlib's format and then in base64 for URLs.
-// `seed=`, `lab=` and `challenge=` name a beginning, and `tour=` a step of the tour. `file=` has the token of `plait play FILE`.
+// `seed=`, `lesson=`, `lab=` and `challenge=` name a beginning, and `tour=` a step of the tour.
+// `file=` has the token of `plait play FILE`.
 
 const CHARS_MAX = 200000;
 export const BYTES_MAX = 1 << 20;
@@ -49,15 +50,16 @@ async function openedFile(token) {
 /** The host checks the run's content. @param {string} hash @returns {Promise<Place>} */
 export async function decode(hash) {
   if (hash.length > CHARS_MAX) throw new Error(TOO_LONG);
-  const { run, seed = "0", lab, challenge, tour, file, ...unknown } = Object.fromEntries(new URLSearchParams(hash.slice(1) || "tour=1"));
-  if (Object.keys(unknown).length || !/^\d{1,15}$/.test(seed) || !/^[1-9]\d*$/.test(tour ?? "1")) throw new Error(DAMAGED);
+  const { run, seed = "0", lab, challenge, lesson, tour, file, ...unknown } = Object.fromEntries(new URLSearchParams(hash.slice(1) || "lesson=1"));
+  if (Object.keys(unknown).length || !/^\d{1,15}$/.test(seed) || ![lesson, tour].every((number) => /^[1-9]\d*$/.test(number ?? "1"))) throw new Error(DAMAGED);
   if (file) return { run: await openedFile(file) };
+  if (lesson) return { run: { setup: { seed: 0 }, actions: [] }, lesson: Number(lesson) };
   if (tour) return { run: { setup: { seed: 0 }, actions: [] }, tourStep: Number(tour) };
   if (run === undefined) return { run: { setup: { seed: Number(seed), lab, challenge }, actions: [] } };
   const place = await unpack(run).then((text) => (text === null ? TOO_LONG : JSON.parse(text))).catch(() => null);
   if (place === TOO_LONG) throw new Error(TOO_LONG);
   if (!place?.run?.setup || !Array.isArray(place.run.actions) || !Number.isSafeInteger(place.at ?? 0) || place.at < 0) throw new Error(DAMAGED);
-  const { version, fingerprint } = place;
-  if (![version, fingerprint].every((text) => text === undefined || (typeof text === "string" && text.length <= 64))) throw new Error(DAMAGED);
-  return { run: place.run, at: place.at, version, fingerprint };
+  const { version, fingerprint, view } = place;
+  if (![version, fingerprint, view].every((text) => text === undefined || (typeof text === "string" && text.length <= 64))) throw new Error(DAMAGED);
+  return { run: place.run, at: place.at, version, fingerprint, view };
 }

@@ -2,7 +2,9 @@
 import { button, byId, el, fill, reason, setText } from "../dom.js";
 import { known } from "../source.js";
 import { allowActions } from "../commands.js";
-import { showCluster } from "../cluster.js";
+import { chooseTravellers, moveDots } from "../dots.js";
+import { showShop } from "../shop.js";
+import { chooseView, currentView } from "../views.js";
 import { showLog } from "../ribbons.js";
 import { showTimeline } from "../timeline.js";
 import { showStories } from "../stories.js";
@@ -13,25 +15,46 @@ import { decode, encode, release } from "./link.js";
 import { hears, leaveFor, now, open, play } from "./run.js";
 import { labState, standInForConsole } from "./routes.js";
 import { chooseSpeed, showControls } from "./controls.js";
+import { showNodes } from "./nodes.js";
 import { showInsides } from "./insides.js";
 import { showLogs } from "./logs.js";
 import { showMessages } from "./messages.js";
 import { showPrompts } from "./prompts.js";
 import { listChallenges, showConflict, showFinding } from "./challenges.js";
 import { beginTour, prepareTour, showTour } from "./tour.js";
+import { beginLesson, prepareLesson, showLesson } from "./lesson.js";
+import { replay } from "./replay.js";
 import { showScenario } from "./scenario.js";
 import { checkLink } from "./sharing.js";
 
 const WINDOW_MIN_MS = 15000;
+const CHART_MS = 30000;
+/** The buyers publish their records 20 times a second, so the dots run this far behind. */
+const DOTS_BEHIND_MS = 60;
 const TABS = [["messages", "Messages"], ["stories", "Explanations"], ["events", "Events"], ["actions", "Actions"], ["labs", "Labs"], ["challenges", "Find the bug"]];
+
+/** @param {Moment} moment @param {Cluster} cluster @returns {Scene} */
+const sceneOf = ({ at, shop }, cluster) => ({ at: at / 1e6, cluster, shop, stories: known.stories, requests: known.requests, points: known.points });
+
+/** @param {number} at @returns {ChartSpan} */
+const spanAt = (at) => ({ from: Math.max(at - CHART_MS, 0), to: Math.max(at, WINDOW_MIN_MS), cursor: null });
+
+/** A link without a view is from a release that showed only the log. @param {Place} place @returns {string} */
+function viewOf({ view, tourStep, run: { setup, actions } }) {
+  const isOfLog = tourStep ?? setup.lab ?? setup.challenge ?? setup.scenario ?? setup.plan ?? actions[0];
+  return view ?? (isOfLog ? "inside" : "shop");
+}
 
 /** @param {Lessons} lessons @param {Moment} moment @param {boolean} hasJumped @returns {void} */
 function paint(lessons, moment, hasJumped) {
   const { whole, at } = moment;
+  if (replay.isShown) return;
+
   byId("parts").hidden = false;
   if (whole) {
     Object.assign(known, { points: whole.points, events: whole.events, stories: whole.stories, job: whole.job });
-    showCluster(whole.cluster);
+    showNodes(whole.cluster);
+    showShop(sceneOf(moment, whole.cluster), spanAt(at / 1e6));
     showLog(whole.log);
     showStories(Infinity);
     showLoad(whole.job);
@@ -43,6 +66,12 @@ function paint(lessons, moment, hasJumped) {
     if (hasJumped) paintLabs(labState());
   }
   showControls();
+  showLesson();
+  if (currentView() === "shop") {
+    if (now.whole) chooseTravellers(sceneOf(moment, now.whole.cluster));
+    return moveDots(at / 1e6 - DOTS_BEHIND_MS);
+  }
+
   showInsides(moment.insides, now.whole?.cluster);
   showLogs(moment.insides, now.whole);
   showMessages(moment);
@@ -77,14 +106,17 @@ async function begin() {
   standInForConsole(lessons);
   allowActions(true);
   hears.moment = (moment, hasJumped) => paint(lessons, moment, hasJumped);
+  chooseView(viewOf(place));
   if (place.tourStep) prepareTour();
-  document.body.classList.toggle("lesson", Boolean(setup.lab ?? setup.challenge));
-  await open(place);
+  const start = place.lesson ? prepareLesson(place.lesson) : place;
+  document.body.classList.toggle("exercise", Boolean(setup.lab ?? setup.challenge));
+  await open(start);
   // From now on, notes stay in sight with the controls.
   byId("news").append(byId("link"));
   listChallenges(lessons);
-  chooseTab(setup.lab ? "labs" : setup.challenge ? "challenges" : place.run.actions.length ? "actions" : "messages");
+  chooseTab(setup.lab ? "labs" : setup.challenge ? "challenges" : currentView() === "shop" ? "stories" : place.run.actions.length ? "actions" : "messages");
   if (now.whole?.lab?.trouble) throw new Error(now.whole.lab.trouble);
+  if (place.lesson) return beginLesson();
   if (place.tourStep) return beginTour(place.tourStep);
 
   // A message of a scenario takes half a millisecond.
@@ -94,8 +126,8 @@ async function begin() {
   checkLink(place);
 }
 
-byId("tabs").append(...TABS.map(([id, text]) => button(text, () => chooseTab(id))));
-addEventListener("resize", repaint);
+byId("tabs").append(...TABS.map(([id, text]) => button(text, () => chooseTab(id), { "data-views": id === "messages" && "inside sql" })));
+addEventListener("resize", () => (currentView() === "shop" && !byId("messages").hidden ? chooseTab("stories") : repaint()));
 addEventListener("hashchange", () => location.reload());
 await begin().catch((error) => error instanceof Panic || hears.trouble(error));
 document.documentElement.dataset.ready = String(Math.round(performance.now()));

@@ -1,7 +1,7 @@
 // The messages: on their links, in a list, and the chosen one in words, with what one can do to it.
 import { button, byId, clock, el, fill, reason, setText, took } from "../dom.js";
 import { act, hears, now, pause } from "./run.js";
-import "../cluster.js";
+import "./nodes.js";
 
 const DOTS_MAX = 12;
 /** The chosen message. Without one, the newest is shown. @type {number | null} */

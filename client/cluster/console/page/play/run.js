@@ -1,4 +1,6 @@
 // The run and the moment that the page shows. Everything that moves the time, or adds an action, goes through here in turn.
+import { currentView } from "../views.js";
+import { known } from "../source.js";
 import { Panic, call, errorOf } from "./host.js";
 import { encode, shortFingerprint } from "./link.js";
 
@@ -12,6 +14,8 @@ const RUN_NS_MAX = 3600e9;
 const FRAME_MS = 30;
 const WHOLE_EVERY_MS = 200;
 const ADDRESS_AFTER_MS = 350;
+/** The host keeps the buyers' requests for this long too. */
+const REQUESTS_KEPT_MS = 32000;
 
 export const now = {
   /** @type {Run} */ run: { setup: {}, actions: [] },
@@ -28,7 +32,7 @@ export const now = {
 export const hears = {
   /** @type {(moment: Moment, hasJumped: boolean) => void} */ moment: () => {},
   /** @type {(text: string) => void} */ note: () => {},
-  /** The tour names its own moments. @type {() => string | null} */ shortAddress: () => null,
+  /** The lessons and the tour name their own moments. @type {() => string | null} */ shortAddress: () => null,
   /** `place` repeats it. @type {(error: unknown, place?: Place) => unknown} */ trouble: () => null,
 };
 
@@ -57,7 +61,7 @@ const move = (work) => inTurn(work).catch((error) => {
 /** Puts the present moment into the address bar. @returns {Promise<void>} */
 export async function writeAddress() {
   clearTimeout(addressTimer);
-  const place = { run: now.run, at: now.at, fingerprint: shortFingerprint(now.moment) };
+  const place = { run: now.run, at: now.at, fingerprint: shortFingerprint(now.moment), view: currentView() };
   const write = ++addressWrites;
   const address = hears.shortAddress() ?? (await encode(place));
   // Encoding takes a while, and a later address may have been written meanwhile.
@@ -79,13 +83,20 @@ export async function leaveFor(hash) {
   return new Promise(() => {});
 }
 
+/** The moment holds the requests that have ended since `sinceMs`. @param {Moment} moment @param {number} sinceMs @returns {void} */
+function keepRequests({ shop, at }, sinceMs) {
+  const isKept = (/** @type {BuyerRequest} */ { to }) => to !== null && to < sinceMs && to > at / 1e6 - REQUESTS_KEPT_MS;
+  known.requests = [...known.requests.filter(isKept), ...(shop?.ended ?? [])];
+}
+
 /** @param {number} to @param {Stop} stop @param {{ from?: number, brief?: boolean, jumps?: boolean }} how @returns {Promise<void>} */
 async function go(to, stop, { from = now.at, brief = false, jumps = false } = {}) {
   const run = JSON.stringify(now.run);
+  const sinceMs = jumps ? 0 : Math.floor(now.moment?.shop?.buyers.at ?? 0);
   /** @type {Moment & PlayAnswer} */
   let moment;
   for (let slices = 0; ; slices++) {
-    moment = await call({ do: "go", run, from, to, stop, brief }).catch((error) => {
+    moment = await call({ do: "go", run, from, to, stop, brief, since: sinceMs * 1e6 }).catch((error) => {
       if (error instanceof Panic) [now.isPlaying] = [false, hears.trouble(error, { run: now.run, at: to })];
       throw error;
     });
@@ -93,6 +104,7 @@ async function go(to, stop, { from = now.at, brief = false, jumps = false } = {}
     if (moment.reached === undefined) break;
     from = Math.max(from, moment.reached);
   }
+  keepRequests(moment, sinceMs);
   Object.assign(now, { moment, at: moment.at, end: Math.max(now.end, moment.at), whole: moment.whole ?? now.whole });
   now.isPlaying &&= !moment.is_over;
   hears.moment(moment, jumps);

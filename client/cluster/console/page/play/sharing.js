@@ -79,11 +79,12 @@ picker.addEventListener("change", () => picker.files?.length && openFiles([...pi
 /** @type {[string, () => unknown, string][]} */
 const BUTTONS = [
   ["Copy link", copyLink, "The link replays this run up to now"], ["Save plan", savePlan, "A file for plait chaos replay"],
-  ["Open", () => picker.click(), "A plan, a scenario with its scripts, or all files of a lab"], ["New run", () => leaveFor("#"), "Begins again, with the tour"],
+  ["Open", () => picker.click(), "A plan, a scenario with its scripts, or all files of a lab"],
+  ["Lessons", () => leaveFor("#"), "Begins with the first lesson"], ["New run", () => leaveFor("#seed=0"), "A new cluster, without a lesson"],
 ];
 byId("sharing").append(picker, ...BUTTONS.map(([text, press, title]) => button(text, () => Promise.resolve(press()).catch(hears.trouble), { class: "quiet", title })));
 
 // The manual lies beside the page only if it was built too.
 const manual = el("a", { class: "button quiet", href: "manual/index.html", hidden: true }, "Manual");
-fetch(manual.href, { method: "HEAD" }).then((answer) => (manual.hidden = !answer.ok), () => {});
+if (location.protocol !== "file:") fetch(manual.href, { method: "HEAD" }).then((answer) => (manual.hidden = !answer.ok), () => {});
 byId("top").append(manual, button("Theme", switchTheme, { class: "quiet", title: "Light or dark" }));

@@ -1,7 +1,7 @@
 // The documents of `client/learn/play`. Times are nanoseconds since the beginning of the run.
 
 interface ScenarioFiles { name: string; text: string; sources?: Record<string, string> }
-interface Setup { seed?: number; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string; scenario?: ScenarioFiles }
+interface Setup { seed?: number; single?: boolean; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string; scenario?: ScenarioFiles }
 
 interface Action {
   do: string; text?: string; session?: string; node?: string; sql?: string; line?: string; choice?: string; number?: number;
@@ -9,9 +9,9 @@ interface Action {
 
 interface Run { setup: Setup; actions: [number, Action][] }
 // What a link holds. Without a moment, the run opens when its setup has ended. Older links lack version and fingerprint.
-interface Place { run: Run; at?: number; version?: string; fingerprint?: string; tourStep?: number }
+interface Place { run: Run; at?: number; version?: string; fingerprint?: string; view?: string; lesson?: number; tourStep?: number }
 type Stop = "never" | "event" | "line" | "done" | { message: string[] };
-interface Go { do: "go"; run: string; from: number; to: number; stop: Stop; brief: boolean }
+interface Go { do: "go"; run: string; from: number; to: number; stop: Stop; brief: boolean; since: number }
 type PlayRequest = Go | { do: "hello" } | { do: "save"; run: string; to: number } | { do: "open"; plan: string };
 interface PlayAnswer { at?: number; reached?: number; failure?: Failure; panic?: string }
 
@@ -46,7 +46,11 @@ interface Whole {
   found: { rule: string; quote: Quote } | null; fingerprint: string; scenario?: Walkthrough;
 }
 
-interface Moment { at: number; is_over: boolean; fingerprint: string; insides: Inside[]; messages: Message[]; whole?: Whole }
+interface Moment {
+  at: number; is_over: boolean; fingerprint: string; insides: Inside[]; messages: Message[];
+  shop: (Shop & { ended: BuyerRequest[] }) | null; whole?: Whole;
+}
+
 interface Challenge { bug: string; title: string; task: string; hint: string; solution: string[]; is_built: boolean }
 interface Lessons { version: string; labs: LabState["labs"]; challenges: Challenge[]; certification: Quote }
 
@@ -61,6 +65,14 @@ interface TourStep {
   reveals?: string[]; offers?: string[]; invitation?: string; message?: { kind: string; caption: string };
   run: (requests: ShopRequest[]) => Promise<ShopRequest[]>;
 }
+
+// `claim` is what the architecture's guide says, and `teach` puts it to the test.
+interface Lesson { title: string; claim: string; setup?: Setup; opening: () => Promise<unknown>; teach: () => Promise<void> }
+interface LessonNote { node: string; text: string; kind: string }
+
+// A run on real processes, with times in milliseconds since its beginning. tests/console/record-kill.js writes it.
+interface RecordedRun { name: string; commands: string[]; frames: Partial<Scene>[]; stories: Story[]; requests: BuyerRequest[] }
+interface RecordedKill { command: string; versions: string; kill_at: number; ends_at: number; runs: RecordedRun[] }
 
 interface Exports { memory: WebAssembly.Memory; buffer(length: number): number; answer(): number; last_panic(): number }
 // A copy of the module's memory at one moment. `past` is the run up to then.

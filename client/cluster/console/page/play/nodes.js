@@ -1,16 +1,10 @@
-// The sentence, the three nodes, and the links between them. The elements are made once, so they keep the focus.
-import { NODES, button, byId, count, el, fill, setText } from "./dom.js";
-import { commandButton, offer } from "./commands.js";
-import { known } from "./source.js";
+// The three nodes of the log and the links between them, on which messages.js moves the messages. The elements are
+// made once, so they keep the focus.
+import { NODES, byId, count, el, setText } from "../dom.js";
+import { commandButton, offer } from "../commands.js";
+import { makeNodeButtons } from "../machine.js";
 
 const SERVICES = /** @type {const} */ (["database", "cache", "files"]);
-/** The text of each button of a node, its verb, and the states of the process in which it is offered. */
-const DEEDS = [
-  ["Kill", "kill", "running paused"], ["Cut", "cut", "running paused"], ["Pause", "pause", "running"],
-  ["Resume", "resume", "paused"], ["Power off", "power-off", "running paused"], ["Stop", "stop", "running paused"],
-  ["Clock", "clock", "running paused"], ["Full disk", "full-disk", "running paused"],
-  ["Slow disk", "slow-disk", "running paused"], ["Start", "start", "never stopped killed powered-off crashed"],
-];
 
 /** The line of a card with the node's newest ids. @returns {{ elements: HTMLElement[], show: (node: NodeState) => void }} */
 function makeIds() {
@@ -36,11 +30,10 @@ function makeNode(name) {
   const disk = el("span", { class: "tag weak" });
   const lines = SERVICES.map(() => el("dd"));
   const ids = makeIds();
-  const buttons = el("div", { class: "buttons" }, ...DEEDS.map(([text, verb]) =>
-    commandButton(text, `${verb} ${name}`, `${text} ${name}`)));
+  const buttons = makeNodeButtons(name);
   const card = el("article", { id: `node-${name}`, "aria-label": name },
     el("header", {}, el("h3", {}, name), role, term, el("span", { class: "fill" }), shifted, disk, front),
-    el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]]), ...ids.elements), buttons);
+    el("dl", {}, ...SERVICES.flatMap((service, at) => [el("dt", {}, service), lines[at]]), ...ids.elements), buttons.element);
   byId("cluster").append(card);
   return (node) => {
     card.className = `node ${name}${node.serves ? "" : " out"}${node.process === "running" ? " runs" : ""}${node.leads ? " leads" : ""}`;
@@ -55,8 +48,7 @@ function makeNode(name) {
       [lines[at].className, lines[at].title] = [node[service].works ? "" : "bad", node[service].text];
     });
     ids.show(node);
-    const deed = (/** @type {string} */ command) => DEEDS.find(([, verb]) => command === `${verb} ${name}`);
-    offer(buttons, (command) => Boolean(deed(command)?.[2].split(" ").includes(node.process)));
+    buttons.show(node);
   };
 }
 
@@ -83,36 +75,10 @@ function makeLink(name) {
 
 const nodeViews = NODES.map(makeNode);
 const linkViews = ["n1-n2", "n1-n3", "n2-n3"].map(makeLink);
-const standing = el("div", { id: "faults", class: "buttons" });
-byId("cluster").append(standing);
-
-const powerOffAll = commandButton("Power off all", "power-off site");
-const moreFaults = button("More faults", () => {
-  moreFaults.ariaExpanded = String(document.body.classList.toggle("unfolded"));
-}, { id: "more-faults", "aria-expanded": "false" });
-byId("site").append(
-  commandButton("Start a load", "load"), commandButton("End the load", "end-load"),
-  powerOffAll, moreFaults, commandButton("Heal everything", "mend"));
 
 /** @param {Cluster} cluster @returns {void} */
-export function showCluster(cluster) {
-  byId("banner").dataset.level = cluster.level;
-  setText(byId("sentence"), cluster.sentence);
-  setText(byId("mode"), `weaker guarantees: ${cluster.mode}`);
-  setText(byId("backups"), cluster.backups ?? "");
-  byId("backups").hidden = !cluster.backups;
-  byId("mode").hidden = cluster.mode === "default";
+export function showNodes(cluster) {
+  byId("cluster").classList.toggle("one-machine", Boolean(cluster.is_single));
   cluster.nodes.forEach((node, at) => nodeViews[at](node));
   linkViews.forEach((show) => show(cluster.links));
-  const isLoaded = known.job?.state === "running";
-  offer(byId("site"), (name) => name !== (isLoaded ? "load" : "end-load"));
-  moreFaults.hidden = powerOffAll.hidden;
-  byId("site").lastElementChild?.classList.toggle("main", cluster.level !== "good" || known.site?.whole === false);
-  const ids = cluster.faults.map((fault) => fault.id + fault.text).join();
-  if (standing.dataset.ids === ids) return;
-  standing.dataset.ids = ids;
-  const hadFocus = standing.contains(document.activeElement);
-  fill(standing, ...cluster.faults.flatMap((fault) =>
-    [el("code", { class: "bad" }, fault.text), commandButton("Heal", `heal ${fault.id}`, `Heal ${fault.text}`)]));
-  if (hadFocus) (standing.querySelector("button") ?? byId("ribbons")).focus();
 }
