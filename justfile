@@ -22,7 +22,7 @@ build-cluster:
 cluster *words: build-cluster
     {{ quote(target / "release/plait") }} "$@"
 
-# Build the playground as a static site in target/playground; installs Rust's target for WebAssembly
+# Build the playground as a static site and as the one file plait.html, in target/playground; installs Rust's target for WebAssembly
 playground:
     ./client/learn/play/site
 
@@ -89,6 +89,21 @@ bench-console: build
 bench-playground: build playground
     npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
     PLAIT={{ quote(target / "release/plait") }} node tests/console/play-bench.js
+
+# Measure the picture at 100 visits a second, in the console and the playground: time of a frame, and memory over ten minutes
+bench-picture: build playground
+    npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
+    PLAIT={{ quote(target / "release/plait") }} node tests/console/picture-bench.js
+
+# Record the kill that the playground's last lesson plays, on the real Galera and Redis and on Plait
+record-kill: build
+    npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
+    PLAIT={{ quote(target / "release/plait") }} node tests/console/record-kill.js
+
+# Make README's animation from a real run; needs Chromium and img2webp
+animation: build
+    npm ci --prefix tests/console --ignore-scripts --no-audit --no-fund
+    PLAIT={{ quote(target / "release/plait") }} node tests/console/animate.js
 
 # Check licences, banned crates and sources with cargo-deny (tests/tidy/main.rs checks the licences without it)
 deny:

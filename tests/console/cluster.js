@@ -79,7 +79,7 @@ export async function open(browser, address, options = {}) {
   page.on("pageerror", (error) => page.troubles.push(error.stack));
   page.on("dialog", (dialog) => [page.troubles.push(`dialog: ${dialog.message()}`), dialog.dismiss()]);
   page.on("console", (line) => line.text().includes("Content Security Policy") && page.troubles.push(line.text()));
-  page.on("request", (request) => /^(file:|data:|http:\/\/127\.0\.0\.1:)/.test(request.url()) || page.troubles.push(request.url()));
+  page.on("request", (request) => /^(file:|data:|blob:|http:\/\/127\.0\.0\.1:)/.test(request.url()) || page.troubles.push(request.url()));
   await page.goto(address);
   await page.waitForSelector("html[data-ready]", { state: "attached" }).catch((error) => {
     throw new Error(`${error.message}\n${page.troubles.join("\n")}`);

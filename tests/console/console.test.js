@@ -6,6 +6,8 @@ import { join } from "node:path";
 import { after, afterEach, before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { gzipSync } from "node:zlib";
+import { assertAccessible } from "./access.js";
+import { assertKillIsShown } from "./buyers.js";
 import { Cluster, eventually, launch, open } from "./cluster.js";
 import { assertReadable, flawsOf } from "./layout.js";
 
@@ -24,7 +26,7 @@ after(async () => {
 
 const press = (name, on = page) => on.getByRole("button", { name, exact: true }).click();
 const shows = (selector, text, on = page) => on.locator(selector, { hasText: text }).first().waitFor();
-const leaderOf = (on) => on.locator(".node.leads:not(.out) h3").textContent();
+const leaderOf = (on) => on.locator(".machine.leads:not(.out) h2").textContent();
 const mended = async () => {
   await press("Heal everything");
   await page.waitForSelector("#banner[data-level=good]");
@@ -37,12 +39,17 @@ const send = (url, headers = {}, body = undefined) => new Promise((done, fail) =
 });
 
 test("a new cluster shows no refusal, and of its faults only Kill and Cut", async () => {
+  await shows("#seen h2", /What (clients|the health check) saw/);
+  await assertAccessible(page, "fresh");
+  await press("Inside: the log");
   await page.waitForSelector("#ribbons .write");
+  await assertAccessible(page, "inside");
   assert.equal(await page.locator("#ribbons .refused, #refused li").count(), 0);
   for (const text of await page.locator("#ribbons .write").allTextContents()) assert.match(text, /^n[123]$/, "no block looks like an id");
 
-  const buttons = () => page.locator("#banner button:visible, #cluster button:visible").allTextContents();
-  const folded = ["Start a load", "More faults", "Heal everything", "Kill", "Cut", "Kill", "Cut", "Kill", "Cut"];
+  await press("Shop");
+  const buttons = () => page.locator("#banner button:visible, #picture [data-button]:visible").allTextContents();
+  const folded = ["Start the buyers", "More faults", "Heal everything", "Kill", "Cut", "Kill", "Cut", "Kill", "Cut", "✂", "✂", "✂"];
   assert.deepEqual(await buttons(), folded);
   await assertReadable(page, "fresh");
 
@@ -78,10 +85,12 @@ test("data and actions need the token, this host and this origin", async () => {
 
 test("the card of risks lists a table whose name stays text, and follows the schema", async () => {
   await cluster.json("sql", "-e", `CREATE TABLE \`${MARKUP}\` (a INT)`);
+  await press("SQL sessions");
   await page.getByText("What would hurt on Galera").click();
   await shows("#risks li", MARKUP);
   await page.getByText("See it on the real server").click();
   await assertReadable(page, "risks");
+  await assertAccessible(page, "sql");
   assert.equal(await page.locator("script, img").count(), 2);
   await cluster.json("sql", "-e", `DROP TABLE \`${MARKUP}\``);
   await shows("#risks-sentence", "No risk");
@@ -89,11 +98,12 @@ test("the card of risks lists a table whose name stays text, and follows the sch
 });
 
 test("a click kills the leader, the page shows the new one, and the slider goes back to the old one", async () => {
+  await press("Inside: the log");
   await page.waitForSelector("#banner[data-level=good]");
   const [old, calm] = [await leaderOf(page), await page.inputValue("#slider")];
   await press(`Kill ${old}`);
   await shows("#command-text", `plait kill ${old}`);
-  await shows(`#node-${old}`, "killed");
+  await shows(`#machine-${old}`, "killed");
   await shows("#sentence", "one more failure stops the cluster");
   assert.equal(await leaderOf(page), (await cluster.json("status")).leader);
   assert.notEqual(await leaderOf(page), old);
@@ -109,48 +119,54 @@ test("a click kills the leader, the page shows the new one, and the slider goes 
   const share = await page.locator("#slider").evaluate(({ value, min, max }) => (value - min) / (max - min));
   assert.ok(Math.abs(slider.x + 8 + share * (slider.width - 16) - cursor.x) < 3, "the thumb is under the cursor");
   await press("Live");
-  await shows(`#node-${old}`, "killed");
+  await shows(`#machine-${old}`, "killed");
   await press(`Kill ${await leaderOf(page)}`);
   await shows("#sentence", "can't read or write");
   await assertReadable(page, "no-majority");
   await mended();
 });
 
-test("each card shows the newest ids of its node, and keeps them when the node is cut off", async () => {
-  const idsAre = (wanted) => eventually(async () => assert.deepEqual(await page.locator(".node .ids").allTextContents(), wanted));
-  await idsAre(Array(3).fill("none seen yet"));
+test("without buyers each machine shows its newest ids, and keeps them when it is cut off", async () => {
+  const idsOf = (database) => [[...database.querySelectorAll(".row b")].map((id) => id.textContent).join(", "), database.querySelector(".ids").textContent].join(" ").trim();
+  const shown = () => Promise.all(["n1", "n2", "n3"].map((name) => page.locator(`#machine-${name} .database`).evaluate(idsOf)));
+  const idsAre = (wanted) => eventually(async () => assert.deepEqual(await shown(), wanted));
+  await press("Shop");
+  await idsAre(Array(3).fill("no rows seen yet"));
 
   await cluster.json("sql", "n1", "-e", "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY); INSERT INTO orders VALUES (), (), (), ()");
   await cluster.json("sql", "n2", "-e", "INSERT INTO orders VALUES ()");
-  await idsAre(["4, 7, 10 in orders", "11 in orders", "none new in orders"]);
+  await idsAre(["4, 7, 10 its new ids in orders", "11 its new ids in orders", "no new ids in orders"]);
   await assertReadable(page, "ids");
 
   await cluster.json("sql", "-e", "CREATE DATABASE other; CREATE TABLE other.`a``b` (n BIGINT PRIMARY KEY); INSERT INTO other.`a``b` VALUES (9007199254740993)");
-  await idsAre(Array(3).fill("9007199254740993 in other.a`b"));
+  await idsAre(Array(3).fill("9007199254740993 last ids in other.a`b"));
   await cluster.json("sql", "-e", "DROP DATABASE other");
-  await idsAre(Array(3).fill("none seen yet"));
+  await idsAre(Array(3).fill("no rows seen yet"));
 
   await cluster.json("sql", "-e", "DROP TABLE orders; CREATE TABLE plain (id INT PRIMARY KEY); INSERT INTO plain VALUES (1)");
-  await idsAre(Array(3).fill("1 in plain"));
+  await idsAre(Array(3).fill("1 last ids in plain"));
   await press("Cut n3");
-  await page.waitForSelector("#node-n3.out");
+  await page.waitForSelector("#machine-n3.out");
   await eventually(() => cluster.json("sql", "n1", "-e", "REPLACE INTO plain VALUES (2)"));
-  await idsAre(["1, 2 in plain", "1, 2 in plain", "1 in plain"]);
+  await idsAre(["1, 2 last ids in plain", "1, 2 last ids in plain", "1 last ids in plain"]);
 });
 
-test("under a fault the node that is out stands out, and the ribbons and both charts are in sight on a laptop", async () => {
+test("under a fault the node that is out stands out, and the charts and the ribbons are in sight on a laptop", async () => {
   const size = page.viewportSize();
   await page.setViewportSize({ width: 1280, height: 720 });
   await page.evaluate(() => scrollTo(0, 0));
   await shows("#sentence", "n3 is cut off");
+  const slider = await page.locator("#slider").boundingBox();
+  assert.ok(slider.y + slider.height <= (await page.locator("#command").boundingBox()).y, `the slider is at ${slider.y}`);
+  await press("Inside: the log");
   const [ribbons, bar] = await Promise.all(["#ribbons", "#command"].map((part) => page.locator(part).evaluate((it) => it.getBoundingClientRect().toJSON())));
   assert.ok(ribbons.bottom <= bar.top, `the ribbons end at ${ribbons.bottom}, and the bar begins at ${bar.top}`);
   assert.deepEqual(await page.locator("#charts .chart-name").allTextContents(), ["Writes a second", "Time of a commit"]);
 
   const channels = (selector, property) => page.locator(selector).evaluate((it, name) => getComputedStyle(it)[name].match(/\d+/g).map(Number), property);
   const isWarm = ([red, , blue]) => red > 2 * blue;
-  assert.ok(isWarm(await channels("#node-n3", "borderTopColor")));
-  for (const name of ["n1", "n2", "n3"]) assert.ok(!isWarm(await channels(`#node-${name} h3`, "color")), `${name} has no colour of warning`);
+  assert.ok(isWarm(await channels("#machine-n3", "borderTopColor")));
+  for (const name of ["n1", "n2", "n3"]) assert.ok(!isWarm(await channels(`#machine-${name} h2`, "color")), `${name} has no colour of warning`);
 
   await assertReadable(page, "cut");
   await page.setViewportSize(size);
@@ -159,6 +175,7 @@ test("under a fault the node that is out stands out, and the ribbons and both ch
 });
 
 test("four clicks make a conflict, and the log shows the refused write with its reason", async () => {
+  await press("SQL sessions");
   await press("Run A");
   await shows("#session-A .answer", "1 changed");
   await press("Run B");
@@ -173,6 +190,7 @@ test("four clicks make a conflict, and the log shows the refused write with its 
 
 test("the path of a write has its real times", async () => {
   await cluster.json("slow", "n2|n1,n3", "--delay", "50ms");
+  await press("Inside: the log");
   await press("Follow a new write on");
   const answered = await page.locator("#path li", { hasText: "n2 acknowledges the write" }).locator("b").textContent();
   assert.ok(parseFloat(answered) * (answered.endsWith(" ms") ? 1 : 1000) >= 100, `two delays of 50 ms lie on its way: ${answered}`);
@@ -180,14 +198,39 @@ test("the path of a write has its real times", async () => {
   await mended();
 });
 
-test("the load ends in a verdict on all three services", async () => {
-  await press("Start a load");
+test("one click and one kill show the failover, and the chart agrees with the verdict", async () => {
+  await press("Shop");
+  await assertKillIsShown(cluster, page, "buyers");
+  await mended();
+});
+
+test("a recording has the picture, its dots and its chart", async () => {
+  const file = join(cluster.home, "buyers.html");
+  await cluster.json("load", "buyers", "--detach");
+  await cluster.json("console", "--record", file, "--for", "4s");
+  await press("End the load");
+  await shows("#verdict", "✓ Valid");
+
+  const player = await open(browser, pathToFileURL(file).href, { offline: true });
+  await player.locator("#slider").press("End");
+  await shows("#headline", "The shop sells on", player);
+  for (const part of ["#dots .request-dot", ".machine .row"]) await player.waitForSelector(part);
+  await player.locator("#seen .plot").press("ArrowLeft");
+  await shows("#request", "Database on n", player);
+  assert.deepEqual(player.troubles, []);
+  await player.close();
+});
+
+test("another load has the chart too, and ends in a verdict on all three services", async () => {
+  await cluster.json("load", "shop", "--for", "10m", "--detach");
+  await shows("#seen h2", "What the load saw");
+  await press("Inside: the log");
   await eventually(async () => assert.ok((await cluster.json("files", "ls", "var/plait-shop")).entries.length > 5));
   for (const service of ["database", "cache", "files"]) await page.waitForSelector(`#ribbons .write.${service}`);
   await shows("#figures", "commit: median");
   await press("End the load");
   await shows("#verdict", "✓ Valid");
-  assert.deepEqual(await page.locator("#load th").allTextContents(), ["", "database", "cache", "files"]);
+  assert.deepEqual(await page.locator("#load th").allTextContents(), ["outcome", "database", "cache", "files"]);
   await assertReadable(page, "verdict");
 });
 
@@ -196,6 +239,7 @@ test("a table, a row, a key and a file with the name of a script stay text, also
   await cluster.json("cache", "SET", MARKUP, MARKUP);
   await cluster.json("files", "mkdir", "var/<script>");
   await cluster.json("sql", "-e", `CREATE TABLE ${name} (${name} VARCHAR(80) PRIMARY KEY, n INT); INSERT INTO ${name} VALUES ('${MARKUP}', 0)`);
+  await press("SQL sessions");
   await page.fill("#session-A textarea", `BEGIN; SELECT * FROM ${name}; UPDATE ${name} SET n = 1`);
   await press("Run A");
   await shows("#session-A td", MARKUP);
@@ -209,6 +253,7 @@ test("a table, a row, a key and a file with the name of a script stay text, also
   await download.saveAs(file);
   assert.ok(!readFileSync(file, "utf8").includes(cluster.address.split("=")[1]), "a recording has no token");
   const player = await open(browser, pathToFileURL(file).href, { offline: true });
+  await press("Inside: the log", player);
   await player.locator("#slider").press("End");
   await shows("#refused", "1 row of <script>alert(1)</script>", player);
   for (const one of [page, player]) assert.equal(await one.locator("script, img").count(), 2);
@@ -246,12 +291,14 @@ test("the keyboard alone pauses a node, resumes it, picks a write and goes back 
       await typed.keyboard.press("Tab");
     }
   };
+  await tabTo('#views [data-view="inside"]');
+  await typed.keyboard.press("Enter");
   await tabTo("#more-faults");
   await typed.keyboard.press("Enter");
   await tabTo('[data-button="pause n3"]');
   await shows("#command-text", "plait pause n3", typed);
   await typed.keyboard.press("Enter");
-  await shows("#node-n3", "paused", typed);
+  await shows("#machine-n3", "paused", typed);
   await typed.keyboard.press("Space");
   await typed.waitForSelector("#banner[data-level=good]");
   await tabTo("#slider");
@@ -304,7 +351,7 @@ test("the page of each lab is readable, before and after the prediction", async 
   const { labs } = await cluster.json("lab", "ls");
   for (const { id } of process.env.PLAIT_ALL_LABS ? labs : labs.slice(0, 3)) {
     const lab = await cluster.json("lab", "start", id);
-    await shows("#labs h3", lab.title);
+    await shows("#labs h2", lab.title);
     assert.ok(!(await page.textContent(".prose")).includes("`"), id);
     await assertReadable(page, id);
     await page.check("input[value=a]");
@@ -328,7 +375,7 @@ test("the lab's page follows to an instructor's lab, whose text stays text, and 
     step = [{ say = '${MARKUP}', plait = "cache SET key '${MARKUP}'" }]
     check = [{ say = '${MARKUP}', ask = 'cache GET key', is = { answer = '${MARKUP}' } }]`);
   await cluster.json("lab", "start", folder);
-  await shows("#labs h3", MARKUP);
+  await shows("#labs h2", MARKUP);
   await shows(".prose p", MARKUP);
   assert.deepEqual(await page.locator(".prose :is(h4, li strong, a)").allTextContents(), ["Head", "one", "two"]);
   await page.check("input[value=a]");

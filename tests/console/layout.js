@@ -12,6 +12,8 @@ function findFlaws() {
     const [text, range] = [texts.currentNode, document.createRange()];
     const parent = text.parentElement;
     if (!text.data.trim() || !parent.checkVisibility() || parent.closest("svg, select, textarea")) continue;
+    // This text is only for screen readers.
+    if (getComputedStyle(parent).clipPath === "inset(50%)") continue;
     const flaw = (what) => flaws.push(`${what}: ${text.data.trim().slice(0, 60)}`);
     range.selectNodeContents(text);
     const [box, rows] = [range.getBoundingClientRect(), lines(range)];

@@ -6,15 +6,17 @@ import { launch, open } from "./cluster.js";
 import { SITE, frameAt, runOf, serveNatively, serveSite } from "./playground.js";
 
 const minutes = Number(process.argv[2] ?? 60);
-const files = readdirSync(SITE, { recursive: true }).filter((name) => !name.startsWith("manual")).map((name) => join(SITE, name)).filter((path) => statSync(path).isFile()).map((path) => readFileSync(path));
+const files = readdirSync(SITE, { recursive: true }).filter((name) => !/^(manual|plait\.html)/.test(name)).map((name) => join(SITE, name)).filter((path) => statSync(path).isFile()).map((path) => readFileSync(path));
 const megabytes = (all) => (all.reduce((sum, bytes) => sum + bytes.length, 0) / 1e6).toFixed(1);
 console.log(`size: ${megabytes(files)} MB, and ${megabytes(files.map((bytes) => gzipSync(bytes)))} MB with gzip`);
+console.log(`plait.html: ${megabytes([readFileSync(join(SITE, "plait.html"))])} MB`);
 
 const [browser, site] = await Promise.all([launch(), serveSite()]);
 const page = await open(browser, `${site.address}#seed=0`);
+const startLoad = () => page.evaluate(async () => void (await import("./play/run.js")).act({ do: "command", text: "load" }));
 console.log(`three nodes serve after ${await page.getAttribute("html", "data-ready")} ms`);
 
-await page.getByRole("button", { name: "Start a load" }).click();
+await startLoad();
 console.log(await page.evaluate(async () => {
   const { now, pause } = await import("./play/run.js");
   const [began, from] = [performance.now(), now.at];
@@ -54,7 +56,8 @@ if (process.argv[3] === "site") await browser.close().then(() => process.exit())
 // The spare clusters of `plait play` need idle time, so this run goes at the page's own pace.
 const native = await serveNatively();
 await page.goto(`${native.address}#seed=0`);
-await page.getByRole("button", { name: "Start a load" }).click();
+await page.waitForSelector("html[data-ready]", { state: "attached" });
+await startLoad();
 const { run, at } = await page.evaluate(async () => {
   const { now, pause } = await import("./play/run.js");
   while (now.at < 120e9) await new Promise(requestAnimationFrame);

@@ -81,7 +81,7 @@ async function assertFillsScreen(step) {
 for (const host of HOSTS) {
   const colorScheme = host === "site" ? "light" : "dark";
   test(`each claim of the tour holds at its step (${host})`, async () => {
-    await visit("", host, { colorScheme });
+    await visit("#tour=1", host, { colorScheme });
     await walkTour(page, async (step) => {
       await assertReadable(page, `tour-${String(step).padStart(2, "0")}-${colorScheme}`);
       await assertInView(step);
@@ -99,7 +99,7 @@ for (const host of HOSTS) {
 testOfSite("the tour runs in Firefox", async () => {
   const firefox = await launchFirefox();
   try {
-    const own = await open(firefox, hosts.site.address);
+    const own = await open(firefox, `${hosts.site.address}#tour=1`);
     await walkTour(own);
     assert.deepEqual(own.troubles, []);
   } finally {
@@ -109,6 +109,7 @@ testOfSite("the tour runs in Firefox", async () => {
 
 test("a new run draws each node once, folds its start-up, and shows the ids that a node gives", async () => {
   await visit("#seed=0");
+  await press("Inside: the log");
   await done(press("Stop time"));
   const seen = await page.locator("main").innerText();
   assert.doesNotMatch(seen, /definition|protocol \d|Pause/);
@@ -398,7 +399,7 @@ test("a damaged or oversized link gets a clear message", async () => {
   const good = linkTo({ run: runOf({}, [2, "kill n1"]), at: 3e9 });
   await visit(good);
   for (const [hash, message] of [[good.slice(0, -6), "is damaged"], [`${good.slice(0, 30)}AAA${good.slice(33)}`, "is damaged"], ["#run=%", "is damaged"], [linkTo("null"), "is damaged"],
-    ["#tour=0", "is damaged"], [linkTo({ run: runOf({}), at: 0, fingerprint: {} }), "is damaged"],
+    ["#tour=0", "is damaged"], ["#lesson=x", "is damaged"], [linkTo({ run: runOf({}), at: 0, fingerprint: {} }), "is damaged"],
     [linkTo(" ".repeat(1e8)), "too long"], [`#run=${"A".repeat(3e5)}`, "too long"], [linkTo({ run: { setup: {}, actions: [7] } }), "can't be played"],
     [`#lab=${encodeURIComponent(MARKUP)}`, `there is no lab '${MARKUP}'`]]) {
     await leaving(() => page.evaluate((hash) => (location.hash = hash), hash));
@@ -411,7 +412,7 @@ test("a damaged or oversized link gets a clear message", async () => {
 
 test("a panic shows its message, and a link that repeats it", async () => {
   await visit("#challenge=ApplyPanics");
-  await press("Start a load");
+  await press("Start the buyers");
   await shows("#trouble", "a planted bug: 16 can't be applied");
   await assertReadable(page, "play-panic");
   await visit(new URL(await page.getAttribute("#trouble a", "href")).hash);

@@ -26,7 +26,8 @@ test("the console shows the settings, marks a deploy, and switches to another en
   await page.getByText("The environments of shop").click();
   const row = await page.locator("#environments tr", { hasText: "production" }).first().innerText();
   assert.match(row, /new\s+none\s+3\s+yes\s+requests and hosts/);
-  assert.equal(await page.locator(".node:visible").count(), 1);
+  assert.equal(await page.locator(".machine:visible").count(), 1);
+  await page.getByRole("button", { name: "Inside: the log" }).click();
   await inProject("deploy");
   await page.locator("#charts text", { hasText: "deployed" }).first().waitFor();
   await page.getByRole("link", { name: "master", exact: true }).click();

@@ -1,7 +1,8 @@
-// Drives the shop and the console's card of the site in Chromium. The tests share one site and run in their order.
+// Drives the shop and the console's picture of the site in Chromium. The tests share one site and run in their order.
 import assert from "node:assert/strict";
 import { get } from "node:http";
 import { after, afterEach, before, test } from "node:test";
+import { assertKillIsShown } from "./buyers.js";
 import { Cluster, PATIENCE_MS, eventually, launch, open } from "./cluster.js";
 import { assertReadable } from "./layout.js";
 
@@ -24,6 +25,7 @@ after(async () => {
 const press = (name, on = page) => on.getByRole("button", { name, exact: true }).click();
 const shows = (selector, text, on = page) => on.locator(selector, { hasText: text }).first().waitFor();
 const unit = (name) => `[data-unit="${name}"]`;
+const isWhole = () => page.waitForSelector("#banner[data-level=good] ~ main:not(:has(.unit.troubled))");
 
 // Opens a page of the shop as a new visitor.
 async function visit(path = "") {
@@ -58,19 +60,19 @@ test("the back office changes a price and a picture, and the CDN shows both at o
   await Promise.all([visitor.close(), owner.close()]);
 });
 
-test("the card shows the levels in the order of a request, the traffic, a route and the nodes' resources", async () => {
+test("the picture has the levels in the order of a request, and the routes and resources are one click deeper", async () => {
   page = await open(browser, cluster.address);
-  await shows("#site-sentence", "every level has a spare");
-  assert.equal(await page.getAttribute("#site-link", "href"), site.url);
+  await isWhole();
+  await shows("#about-cdn", "Varnish");
+  await shows("#about-lb", "HAProxy");
+  await eventually(async () => assert.equal(await page.getAttribute("#site-link", "href"), site.url));
+  const units = await page.locator("[data-unit]").evaluateAll((all) => all.map((one) => one.dataset.unit));
   const ofNode = (node) => ["gateway", "nginx", "php", "cron", "proxy"].map((level) => `${node}/${level}`);
-  assert.deepEqual(await page.locator("[data-unit]").evaluateAll((all) => all.map((one) => one.dataset.unit)),
-    ["cdn1", "cdn2", "lb1", "lb2", ...["n1", "n2", "n3"].flatMap(ofNode)]);
-  assert.deepEqual(new Set(await page.locator(".health").allTextContents()), new Set(["✓ healthy"]));
-  await eventually(async () => {
-    await (await fetch(`${site.url}cart`)).text();
-    assert.match((await page.locator('[data-level="php"] .traffic').allTextContents()).join(), /[1-9]/);
-  });
-  await page.click("#site-card summary");
+  assert.deepEqual(units, ["cdn1", "cdn2", "lb1", "lb2", ...["n1", "n2", "n3"].flatMap(ofNode)]);
+
+  await press("Inside: the log");
+  await shows("#site-sentence", "every level has a spare");
+  await (await fetch(`${site.url}cart`)).text();
   await shows("#site-routes td", "GET /cart");
   await shows("#site-cron", /n\d runs the cron jobs/);
   await shows("#site-statements td", " ms");
@@ -90,6 +92,7 @@ test("a route stays text, viewers share a sample, and neither a sample nor a rec
 });
 
 test("buttons kill and pause units, and bring them back", async () => {
+  await press("Shop");
   await press("Kill lb1");
   await shows("#command-text", "plait kill lb1");
   await press("More faults");
@@ -99,11 +102,11 @@ test("buttons kill and pause units, and bring them back", async () => {
   await shows(unit("lb1"), "✕ killed");
   await shows(unit("n3/php"), "paused");
   await press("Start cdn2");
-  await shows(unit("cdn2"), "✓ healthy");
-  await shows("#site-sentence", "The site serves, without lb1");
+  await page.waitForSelector(`${unit("cdn2")}:not(.troubled)`);
+  await shows("#sentence", /The site serves, without .*lb1/);
   await press("Heal everything");
   await shows("#command-text", "plait heal --all");
-  await shows("#site-sentence", "every level has a spare");
+  await isWhole();
 });
 
 test("the headline, the status and the stories include the site, and the timeline fits on a laptop", async () => {
@@ -114,7 +117,7 @@ test("the headline, the status and the stories include the site, and the timelin
     assert.ok(slider.y + slider.height <= (bar?.y ?? 720), `${name}: the slider is at ${slider.y}`);
     await assertReadable(page, name);
   };
-  await shows("#site-sentence", "every level has a spare");
+  await isWhole();
   await fits("site-healthy");
   await press("Kill lb1");
   await shows("#banner[data-level=impaired]", "The site serves, without lb1.");
@@ -125,8 +128,7 @@ test("the headline, the status and the stories include the site, and the timelin
   assert.equal((await cluster.json("status")).site_trouble.serves, false);
   await fits("site-broken");
   await press("Heal everything");
-  await page.waitForSelector("#banner[data-level=good]");
-  await shows("#site-sentence", "every level has a spare");
+  await isWhole();
 });
 
 test("a buyer gets exactly one order, although n2 dies between the cart and the checkout", async () => {
@@ -143,12 +145,23 @@ test("a buyer gets exactly one order, although n2 dies between the cart and the 
   const found = await cluster.json("sql", "n3", "-e",
     "SELECT o.id, l.product, l.quantity FROM shop_orders o LEFT JOIN shop_lines l ON l.order_id = o.id");
   assert.deepEqual(found.results[0].rows.map((row) => row.map(String)), [[await buyer.textContent("#order"), "2", "1"]]);
-  await shows(unit("n2/php"), "✕ killed");
+  await shows("#machine-n2 .trouble", "✕ killed");
   await buyer.close();
 });
 
-test("the card goes when the site goes", async () => {
+test("one click and one kill show the failover through Varnish and HAProxy, and the chart agrees with the verdict", async () => {
+  await press("Heal everything");
+  await isWhole();
+  const { result } = await assertKillIsShown(cluster, page, "site-buyers");
+  assert.equal(result.through, "site");
+});
+
+test("the site's boxes and figures go when the site goes", async () => {
+  await press("Inside: the log");
+  await page.waitForSelector("#site-card");
   await cluster.json("site", "down");
   await page.waitForSelector("#site-card", { state: "hidden" });
+  await press("Shop");
+  await shows("#about-cdn", "a model");
   await eventually(async () => assert.equal(await (await fetch(cluster.route("site"))).json(), null));
 });

@@ -6,6 +6,7 @@ mod administration;
 mod attach;
 mod backup;
 mod busy;
+mod buyers;
 mod cache;
 mod checkout;
 mod commands;

@@ -1,5 +1,6 @@
 //! The site with its real programs. Each test has its own directory and ports, so they run side by side.
 
+mod model;
 mod own;
 mod presets;
 mod project;

@@ -133,6 +133,15 @@ pub async fn run(
     background.during(crowd).await;
 }
 
+/// The time from the beginning of a visit until one of its steps.
+///
+/// Carts come at an uneven pace. If they alternated with the orders, a balancer that takes two servers in turn would
+/// send all orders to one of them.
+fn due_after(visit: u64, step: Step) -> Duration {
+    let haste = if step == Step::Cart { (visit / VISITS_PER_ORDER % 7).pow(2) % 7 } else { 0 };
+    THINK * step as u32 - THINK * haste as u32 / 16
+}
+
 async fn visit(network: &impl Network, front: &impl Front, records: &Records<'_>, number: u64) {
     if !records.admit() {
         return;
@@ -149,7 +158,7 @@ async fn visit(network: &impl Network, front: &impl Front, records: &Records<'_>
 
     // A buyer goes on after a failure. Orders are then due at an even pace, and each gap between them is the shop's.
     for step in steps {
-        network.sleep((began + THINK * *step as u32).saturating_sub(now())).await;
+        network.sleep((began + due_after(number, *step)).saturating_sub(now())).await;
 
         let trace = records.begin(number, *step, &now);
         let reply = within(network, PATIENCE * options.scale, front.send(&mut visit, *step, &trace)).await;

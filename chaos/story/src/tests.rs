@@ -146,6 +146,18 @@ fn a_power_cut_of_the_site_is_one_story_that_ends_with_the_last_start() {
 }
 
 #[test]
+fn a_quick_rolling_restart_ends_with_the_last_start() {
+    let events = events(
+        "1000 n3 stopped
+        1100 n3 process_started
+        1200 n2 stopped
+        1300 n2 process_started",
+    );
+    let [restart] = &incidents(&events)[..] else { panic!("the stops are one incident") };
+    assert_eq!(restart.to_us, Some(events[3].wall_us));
+}
+
+#[test]
 fn no_story_promises_what_the_run_or_its_mode_does_not_keep() {
     let all = events(&format!("0 n2 process_started member=n2.1 reads_locally=true{CUT}"));
     let safe = stories(&all)[0].safe.concat();

@@ -31,6 +31,7 @@ pub const TOOLS: Story = Story {
     commands: "up --set limits.checkpoint_log_bytes=1, console, files put note.txt var/a, files mv var/a var/b, \
         files get var/b copy.txt, files locks var/b, files rm var/b, sql -e CREATE/**/TABLE/**/t(a/**/INT), risks, \
         probe reads --rounds 2, probe cashiers --tries 2, probe cache --for 1s, load shop --for 1s, \
+        load buyers --for 2s, \
         load shop --for 1s --detach, jobs wait, load shop --for 10m --detach, jobs ls, jobs cancel, jobs wait, \
         failover cache, slow-disk n3 --delay 1ms, heal, aim request-lost, heal, \
         chaos live --for 1s --faults none --out live, chaos check live/history.jsonl --workload bank, \

@@ -46,7 +46,7 @@ impl Pause {
     }
 }
 
-/// The present state of a load, for the picture. docs/reference/buyers.md describes the fields.
+/// The present state of a load, for the picture.
 #[derive(Debug, Clone, Serialize)]
 pub struct Snapshot {
     #[serde(serialize_with = "ms")]

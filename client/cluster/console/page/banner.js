@@ -81,6 +81,7 @@ export function showBanner(scene) {
   byId("headline").hidden = !headline;
   setText(byId("headline"), headline?.text ?? "");
   setText(byId("sentence"), cluster.sentence);
+  byId("sentence").title = headline ? cluster.sentence : "";
 
   setText(byId("mode"), `weaker guarantees: ${cluster.mode}`);
   byId("mode").hidden = cluster.mode === "default";

@@ -7,6 +7,8 @@ import { PEOPLE } from "./picture.js";
 import { alongCurve, curveTo, layout } from "./wires.js";
 
 const PIXELS_PER_MS = 0.5;
+/** The way to another machine's cache is long, so dots go this much faster there. */
+const ACROSS_FACTOR = 3;
 /** The time for which the sign of a failure stays. */
 const FAILURE_MS = 900;
 /** No dot is under way for longer than this, beside its real waits. */
@@ -38,6 +40,8 @@ const routes = new WeakMap();
 let travellers = [];
 /** The dots that are drawn now. @type {{ request: BuyerRequest, place: XY }[]} */
 let drawnDots = [];
+/** @type {string[]} */
+let downMachines = [];
 
 /** @param {string} station @returns {number} */
 const depthOf = (station) => (station.startsWith("cdn") ? 1 : station.startsWith("lb") ? 2 : station.endsWith("/web") ? 3 : 4);
@@ -49,21 +53,23 @@ class Journey {
   travelled = 0;
   colour = "";
 
-  /** Goes on to a place at the real time `at`. @param {XY | undefined} place @param {number} at @returns {void} */
-  go(place, at) {
+  /** Goes on to a place at the real time `at`. @param {XY | undefined} place @param {number} at @param {string} machine The one that has the place. @returns {void} */
+  go(place, at, machine = this.colour) {
     const last = this.stops.at(-1);
     if (!place) return;
     if (last) {
       last.leaves = Math.max(last.arrives, at + this.travelled);
-      this.travelled += Math.hypot(place[0] - last.place[0], place[1] - last.place[1]) / PIXELS_PER_MS;
+      const speed = PIXELS_PER_MS * (last.machine && machine && last.machine !== machine ? ACROSS_FACTOR : 1);
+      this.travelled += Math.hypot(place[0] - last.place[0], place[1] - last.place[1]) / speed;
     }
     const arrives = Math.max(at + this.travelled, last?.leaves ?? 0);
-    this.stops.push({ place, arrives, leaves: Infinity, colour: this.colour, sign: null });
+    this.stops.push({ place, arrives, leaves: Infinity, colour: this.colour, machine, sign: null });
   }
 
-  /** Marks the last stop as a failure. @param {string} sign @returns {void} */
+  /** Marks the last stop as a failure. While the picture is hidden, there is none. @param {string} sign @returns {void} */
   fail(sign) {
-    this.stops[this.stops.length - 1].sign = sign;
+    const last = this.stops.at(-1);
+    if (last) last.sign = sign;
   }
 }
 
@@ -88,7 +94,7 @@ function routeOf(request, { cluster, shop }) {
     while (holders.length && depthOf(holders[holders.length - 1]) >= depth) holders.pop();
 
     // A retry begins again at the level above.
-    if (isRetry || (depth < 4 && holders.length)) journey.go(station(holders.at(-1) ?? "buyers")?.exit, at);
+    if (isRetry || (depth < 4 && holders.length)) journey.go(station(holders.at(-1) ?? "buyers")?.exit, at, "");
     journey.colour = depth < 3 ? "" : hop.at.split("/")[0];
     journey.go(station(hop.at)?.entry, at);
     if (depth === 3 && !hop.failed) journey.go(station(hop.at)?.exit, at);
@@ -96,7 +102,7 @@ function routeOf(request, { cluster, shop }) {
     // Each node's port leads to the cache's one primary.
     if (hop.at.endsWith("/cache") && hop.to !== null && !hop.failed) {
       const answered = isToldLate ? took : hop.to;
-      journey.go(station(`${primary}/cache`)?.entry, answered);
+      journey.go(station(`${primary}/cache`)?.entry, answered, primary);
       if (hop !== request.hops.at(-1)) journey.go(station(hop.at)?.entry, answered);
     }
     if (hop.failed) journey.fail(hop === request.hops.at(-1) && request.outcome === "unknown" ? "unknown" : "refused");
@@ -105,7 +111,7 @@ function routeOf(request, { cluster, shop }) {
 
   const { stops } = journey;
   if (request.is_cached && request.hops.length === 1) journey.go(station("buyers")?.exit, took);
-  if (request.outcome && request.outcome !== "acknowledged" && stops.length) journey.fail(request.outcome);
+  if (request.outcome && request.outcome !== "acknowledged") journey.fail(request.outcome);
   if (stops.length) stops[stops.length - 1].leaves = Math.max(took + journey.travelled, stops[stops.length - 1].arrives);
   return { version: layout.version, stops };
 }
@@ -125,7 +131,9 @@ export const requestKey = ({ from, visit, step }) => `${from} ${visit} ${step}`;
 
 /** Chooses the requests that may be under way around the scene's moment. @param {Scene} scene @returns {void} */
 export function chooseTravellers(scene) {
-  const { requests, shop, at } = scene;
+  const { requests, shop, at, cluster } = scene;
+  downMachines = cluster.nodes.filter((node) => !["running", "paused"].includes(node.process)).map((node) => node.name);
+
   const last = requests.findLastIndex((request) => (request.to ?? 0) < at + WAIT_MS_MAX);
   const first = requests.findLastIndex((request) => (request.to ?? 0) < at - TRAVEL_MS_MAX);
   const ended = requests.slice(first + 1, last + 1).filter((request) => request.from < at + 1000);
@@ -144,6 +152,10 @@ function marksOf(request, { stops }, age) {
   const at = stops.findLastIndex((stop) => stop.arrives <= age);
   const [stop, next] = [stops[at], stops[at + 1]];
   if (!stop || (!next && age > stop.leaves)) return marks;
+
+  // A slowed dot lags behind its request. It must not be seen at work in a machine that has died since.
+  const goal = age <= stop.leaves ? stop : next;
+  if (request.outcome === "acknowledged" && !goal.sign && downMachines.includes(goal.machine)) return marks;
 
   if (age <= stop.leaves) {
     const aside = Math.min(Math.max(age - stop.arrives - QUEUE_MS, 0) / QUEUE_MS, 1);

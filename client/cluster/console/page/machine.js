@@ -3,6 +3,7 @@
 import { el, fill, setText } from "./dom.js";
 import { commandButton, offer } from "./commands.js";
 
+const TILES_MAX = 5;
 /** The text of each button of a node, its verb, and the states of the process in which it is offered. */
 const NODE_DEEDS = [
   ["Kill", "kill", "running paused"], ["Cut", "cut", "running paused"], ["Pause", "pause", "running"],
@@ -38,16 +39,22 @@ function showTiles(row, kind, rows) {
   const shown = JSON.stringify(rows);
   if (row.dataset.shown === shown) return;
 
+  // Long ids leave room for fewer tiles.
+  const digits = Math.max(...rows.map(({ id }) => String(id).length), 3);
+  const room = Math.max(TILES_MAX + 3 - digits, 1);
+  row.style.setProperty("--tiles", String(room));
+  row.classList.toggle("long", room < TILES_MAX);
+
   row.dataset.shown = shown;
-  fill(row, ...rows.map(({ id, writer }) => {
+  fill(row, ...rows.slice(-room).map(({ id, writer }) => {
     const title = `${kind} ${id}${writer ? `, written on ${writer}` : ""}`;
     return el("li", { class: `${kind} ${writer ?? ""}`, title }, el("b", {}, String(id)), kind === "row" && el("small", {}, writer ?? "\xa0"));
   }));
 }
 
 /** Without buyers, a node shows the newest ids of the table that was written last. @param {NodeState} node @returns {{ rows: CopyRow[], caption: string }} */
-function ownRows({ name, newest_ids: newest }) {
-  if (!newest) return { rows: [], caption: "no rows seen yet" };
+function ownRows({ name, database, newest_ids: newest }) {
+  if (!newest) return { rows: [], caption: database.program ? "" : "no rows seen yet" };
   const rows = newest.ids.map((id) => ({ id, writer: newest.are_own ? name : null, has_invoice: false }));
   return { rows, caption: `${newest.are_own ? `${rows.length ? "its" : "no"} new ids` : "last ids"} in ${newest.table}` };
 }
@@ -86,7 +93,7 @@ export function makeMachine(name, position) {
     // A real server's own words name its role. Plait's are shown only if they say more than the tiles do.
     const isServing = node.process === "running" && !refusesAll(node);
     const isNews = (/** @type {Service} */ service) => isServing && (Boolean(service.program) || !service.works);
-    setText(databaseText, isNews(node.database) ? node.database.text : "");
+    setText(databaseText, isNews(node.database) ? node.database.text.replace(/^MariaDB |(?<= )Primary with /g, "") : "");
     setText(filesText, isNews(node.files) || (!copy && isServing) ? node.files.text : "");
     element.classList.toggle("old", copy?.is_current === false);
   }
@@ -101,13 +108,14 @@ export function makeMachine(name, position) {
     buttons.show(node);
 
     const rate = runs ? Math.round(buyers?.rates[`${name}/web`] ?? 0) : 0;
-    setText(traffic, rate ? `${rate} request${rate === 1 ? "" : "s"} a second` : "no requests");
+    const hasQueue = runs && buyers?.open.some(({ hops }) => hops.some((hop) => hop.at === `${name}/web` && hop.to === null));
+    setText(traffic, rate ? `${rate} request${rate === 1 ? "" : "s"} a second` : hasQueue ? "requests wait" : "serves no request");
     traffic.classList.toggle("soft", !rate);
 
     const isPrimary = runs && Boolean(node.cache.is_primary);
     setText(role, isPrimary ? "primary" : node.cache.works ? "replica" : runs ? "✕" : "down");
     role.classList.toggle("primary", isPrimary);
-    setText(cacheText, runs ? node.cache.text.replace(/^(primary|replica), /, "") : "");
+    setText(cacheText, runs ? node.cache.text.replace(/(?<=^|: )(primary|replica( of n\d)?), /, "") : "");
     cacheText.title = node.cache.text;
 
     for (const service of /** @type {const} */ (["cache", "database", "files"])) cells[service].classList.toggle("failing", runs && !node[service].works);

@@ -112,7 +112,7 @@ function showLabels(scene, units, buyers) {
   const about = (/** @type {string} */ role, /** @type {string} */ program, /** @type {string} */ work) =>
     setText(byId(`about-${role}`), units.some((unit) => unit.role === role) ? `${isReal ? program : "a model"}; ${work}` : "none here");
   about("cdn", "Varnish", buyers && pages ? `serves ${Math.round((100 * buyers.cached_pages) / pages)}% of pages itself` : "keeps copies of pages");
-  about("lb", "HAProxy", !buyers ? "pick a healthy machine" : `use ${targets.join(", ") || "no machine"}`);
+  about("lb", "HAProxy", !buyers ? "pick a healthy machine" : targets.length === 3 ? "use all three" : targets.length ? `use ${targets.join(", ")}` : "no machine serves");
   setText(byId("sample"), buyers && buyers.sample > 1 ? `1 of ${buyers.sample} visits is drawn` : "");
 }
 

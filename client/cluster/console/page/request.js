@@ -6,7 +6,7 @@ export const OUTCOME_SIGNS = { acknowledged: "✓", refused: "✕", unknown: "?"
 /** @type {Record<string, string>} */
 const STEP_TITLES = { page: "A page", cart: "A cart", order: "An order" };
 /** @type {Record<string, string>} */
-const STATION_TITLES = { cdn: "CDN", lb: "Balancer", web: "Web server", cache: "Cache", database: "Database", files: "Files" };
+const STATION_TITLES = { cdn: "CDN", lb: "Balancer", web: "Web server", cache: "Cache", database: "Database", files: "Files", payment: "Payment" };
 
 /** @param {string} station @returns {string} */
 function stationTitle(station) {

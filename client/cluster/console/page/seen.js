@@ -13,6 +13,7 @@ const [PLOT_TOP, AXIS_HEIGHT] = [19, 15];
 /** A pause gets its words if it is at least this share of the longest one in sight, and they have room. */
 const NAMED_SHARE = 0.5;
 const PAUSE_LABEL_PIXELS = 135;
+const LABEL_PIXELS = 20;
 
 /** The buyers have the chart until they leave it, or another load comes. @param {Scene} scene @param {number} from @returns {Buyers | null} */
 function buyersInSight({ shop, points }, from) {
@@ -64,8 +65,13 @@ function subjectOf({ points }, buyers, from) {
   return { title: "What the load saw", hint: "Each dot is the slowest answer of its moment.", counts: null, noun: "write" };
 }
 
-/** @param {Pause[]} pauses @param {string} noun @param {(at: number) => number} x @param {number} foot @param {number} width @returns {SVGElement[]} */
-function pauseMarks(pauses, noun, x, foot, width) {
+/**
+ * @param {Pause[]} pauses @param {string} noun @param {(at: number) => number} x
+ * @param {{ foot: number, width: number, usual: number }} plot `usual` is the height of most dots, which the words avoid.
+ * @returns {SVGElement[]}
+ */
+function pauseMarks(pauses, noun, x, { foot, width, usual }) {
+  const besideDots = usual + LABEL_PIXELS < foot ? usual + LABEL_PIXELS : usual - LABEL_PIXELS / 2;
   const length = (/** @type {Pause} */ pause) => pause.to - pause.from;
   const longestFirst = pauses.toSorted((a, b) => length(b) - length(a));
   /** @type {number[]} */
@@ -81,7 +87,7 @@ function pauseMarks(pauses, noun, x, foot, width) {
     const fitsLeft = left - CHART_LEFT > PAUSE_LABEL_PIXELS;
     const place = right - left > PAUSE_LABEL_PIXELS || (!fitsLeft && right + PAUSE_LABEL_PIXELS > width)
       ? { x: (left + right) / 2, y: foot - 9, "text-anchor": "middle" }
-      : { x: fitsLeft ? left - 6 : right + 10, y: (PLOT_TOP + foot) / 2 - 4, "text-anchor": fitsLeft ? "end" : "start" };
+      : { x: fitsLeft ? left - 6 : right + 10, y: besideDots, "text-anchor": fitsLeft ? "end" : "start" };
     return [bracket, draw("text", { class: "pause-name", ...place }, `no ${noun} for ${seconds(length(pause))}`)];
   });
 }
@@ -141,6 +147,7 @@ export function makeSeenChart(container, choose) {
       class: `answer ${outcome}`,
       d: answers.filter((answer) => answer.outcome === outcome).map(({ at, ms }) => `M${x(at)} ${y(ms)}${SHAPES[outcome] ?? "h0"}`).join(""),
     }));
+    const usual = y(answers.map(({ ms }) => ms).sort((a, b) => a - b)[answers.length >> 1] ?? FASTEST_MS);
     const ring = targets.find(({ request }) => request.from === chosen?.from && request.visit === chosen.visit)?.place;
 
     const lines = DURATION_LINES.flatMap(([ms, text]) => [
@@ -148,8 +155,9 @@ export function makeSeenChart(container, choose) {
       draw("text", { x: CHART_LEFT - 6, y: y(ms) + 4, "text-anchor": "end" }, text)]);
     fill(plot, draw("svg", { width, height, "aria-hidden": "true", "data-from": from, "data-to": to },
       ...faultBands(scene.stories, from, to, x, foot), ...lines, draw("line", { class: "grid", x1: CHART_LEFT, x2: width, y1: foot, y2: foot }),
-      ...dots, ...pauseMarks(pausesOf(scene, buyers, from), subject.noun, x, foot, width),
+      ...dots, ...pauseMarks(pausesOf(scene, buyers, from), subject.noun, x, { foot, width, usual }),
       ring ? draw("circle", { class: "ring", cx: ring[0], cy: ring[1], r: 8 }) : null,
+      cursor !== null && draw("rect", { class: "future", x: x(cursor), width: width + 4 - x(cursor), y: 0, height: foot - 1 }),
       cursor !== null && draw("line", { class: "cursor", x1: x(cursor), x2: x(cursor), y1: 0, y2: foot }),
       draw("text", { x: CHART_LEFT, y: height - 2 }, clock(from)), draw("text", { x: width, y: height - 2, "text-anchor": "end" }, clock(to))));
   };

@@ -26,7 +26,7 @@ interface Cluster {
 
 interface Unit { name: string; role: string; node: string | null; state: string; ready: boolean; is_site: boolean }
 
-// docs/reference/buyers.md describes these. The times of a hop count from the beginning of its request.
+// docs/reference/buyers.md describes a request. The times of a hop count from the beginning of its request.
 interface Hop { at: string; from: number; to: number | null; failed?: boolean; note: string }
 
 interface BuyerRequest {
@@ -57,7 +57,7 @@ interface Answered { at: number; ms: number; outcome: string; request: BuyerRequ
 type XY = [number, number];
 interface Station { entry: XY; exit: XY }
 // The times of a stop count from the beginning of the request. `sign` names the failure there.
-interface RouteStop { place: XY; arrives: number; leaves: number; colour: string; sign: string | null }
+interface RouteStop { place: XY; arrives: number; leaves: number; colour: string; machine: string; sign: string | null }
 interface Route { version: number; stops: RouteStop[] }
 interface Mark { place: XY; shape: string; colour: string }
 

@@ -9,6 +9,8 @@ const UNIT_DEEDS = [
 ];
 /** These stand for the world around the site, and can't fail. */
 const OUTSIDE_ROLES = ["network", "server-network", "epmd", "traces"];
+/** The roles in the order in which a request passes them. Others come last. */
+const ROLE_ORDER = ["cdn", "lb", "gateway", "nginx", "php", "cron", "proxy"];
 const MODELLED_FRONT = ["cdn1", "cdn2", "lb1", "lb2"];
 
 /** @param {string} name @param {string} state @param {boolean} ready @returns {Unit} */
@@ -17,9 +19,12 @@ function modelled(name, state, ready) {
   return { name, role, node, state, ready, is_site: false };
 }
 
+/** @param {Unit} unit @returns {number} */
+const rankOf = ({ role }) => (ROLE_ORDER.includes(role) ? ROLE_ORDER.indexOf(role) : ROLE_ORDER.length);
+
 /** The units to draw. Without a site and without buyers, the front is only outlined. @param {Scene} scene @returns {Unit[]} */
 export function unitsOf({ cluster, shop }) {
-  const real = (cluster.units ?? []).filter((unit) => !OUTSIDE_ROLES.includes(unit.role));
+  const real = (cluster.units ?? []).filter((unit) => !OUTSIDE_ROLES.includes(unit.role)).sort((a, b) => rankOf(a) - rankOf(b));
   if (real.some((unit) => unit.is_site)) return real;
 
   const ofModel = shop && !shop.has_ended ? shop.buyers.units : [];

@@ -1,5 +1,6 @@
 //! Drives the playground through its interface, as the page does. `tests/console/play.test.js` tests the page itself.
 
+mod buyers;
 mod plans;
 mod scenarios;
 

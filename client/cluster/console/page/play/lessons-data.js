@@ -137,10 +137,13 @@ export const LAST_LAMP = {
 /** Cuts the primary off while Eva fills her cart there. @param {string} item @returns {Promise<{ isAcknowledged: boolean, isKept: boolean, heir: string }>} */
 async function fillCartInFailover(item) {
   const primary = cachePrimary();
-  await carryOut(`cut ${primary}`);
   note(primary, `Eva adds ${item}…`);
   showWatching(`${primary} is cut off, just as Eva puts ${item} into her cart there.`, `#machine-${primary}`);
-  const isAcknowledged = await carryOut(`cache --via ${primary} SET cart ${item}`).then(({ done }) => done === "OK", () => false);
+
+  // Both are sent at once, so that no time passes between them.
+  const [cut, added] = [carryOut(`cut ${primary}`), carryOut(`cache --via ${primary} SET cart ${item}`).then(({ done }) => done === "OK", () => false)];
+  await cut;
+  const isAcknowledged = await added;
   note(primary, isAcknowledged ? `✓ Eva added ${item}` : "✕ Eva: an error", isAcknowledged ? "good" : "bad");
 
   await waitUntil(() => cachePrimary() && cachePrimary() !== primary);

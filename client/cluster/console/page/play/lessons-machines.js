@@ -45,7 +45,7 @@ export const INTEGRATION = {
     await watch("Each cross is a refused request.", 5000);
 
     const seen = outage.isSelling ? 0 : outage.count("page", "acknowledged") > outage.count("page", "refused") ? 1 : 2;
-    await result(seen, `${capitalised(counted(outage.failed, "request"))} failed in 5 s. No other machine can take over, so the shop is down until someone starts it.`);
+    await result(seen, `${capitalised(counted(outage.failed, "request"))} failed in ${seconds(buyers().at - outage.from)}. No other machine can take over, so the shop is down until someone starts it.`);
 
     await press("Start the server again.", "Start n1", "start n1");
     const recovery = new Meter();

@@ -40,9 +40,9 @@ const sceneOf = ({ at, shop }, cluster) => ({ at: at / 1e6, cluster, shop, stori
 const spanAt = (at) => ({ from: Math.max(at - CHART_MS, 0), to: Math.max(at, WINDOW_MIN_MS), cursor: null });
 
 /** A link without a view is from a release that showed only the log. @param {Place} place @returns {string} */
-function viewOf({ view, tourStep, run: { setup, actions } }) {
-  const isOfLog = tourStep ?? setup.lab ?? setup.challenge ?? setup.scenario ?? setup.plan ?? actions[0];
-  return view ?? (isOfLog ? "inside" : "shop");
+function viewOf({ view, at, tourStep, run: { setup, actions } }) {
+  const isOfLog = tourStep ?? setup.lab ?? setup.challenge ?? setup.scenario ?? setup.plan ?? actions[0] ?? at;
+  return view ?? (isOfLog === undefined ? "shop" : "inside");
 }
 
 /** @param {Lessons} lessons @param {Moment} moment @param {boolean} hasJumped @returns {void} */

@@ -1,6 +1,6 @@
 // The lesson that plays a recording of real processes: Galera and Redis in the picture, and Plait in a second chart.
 import { byId, seconds } from "../dom.js";
-import { moveDots } from "../dots.js";
+import { chooseTravellers, moveDots } from "../dots.js";
 import { makeSeenChart } from "../seen.js";
 import { showShop } from "../shop.js";
 import { addressOf } from "./host.js";
@@ -17,8 +17,12 @@ export const replay = { isShown: false, at: 0, until: 0 };
 function sceneAt({ frames, stories, requests }, at) {
   // A frame has only the parts that have changed.
   const frame = Object.assign({}, frames[0], ...frames.filter((one) => (one.at ?? 0) <= at));
-  const ended = requests.filter((request) => (request.to ?? 0) <= at + PAINT_EVERY_MS);
-  return { ...frame, at, stories: stories.filter((story) => story.from_us / 1000 <= at), requests: ended, points: [] };
+  const ended = requests.filter((request) => (request.to ?? 0) <= at);
+  const waiting = requests.filter((request) => request.from + PAINT_EVERY_MS <= at && (request.to ?? 0) > at);
+  const open = waiting.map((request) => ({ ...request, hops: request.hops.map((hop) => ({ ...hop, to: null })) }));
+
+  const shop = { ...frame.shop, buyers: { ...frame.shop.buyers, open } };
+  return { ...frame, at, shop, stories: stories.filter((story) => story.from_us / 1000 <= at), requests: ended, points: [] };
 }
 
 /** @param {RecordedKill} recorded @returns {void} */
@@ -34,7 +38,10 @@ function playRecording({ runs: [real, plait], ends_at: to }) {
     if (clock - lastPaint >= PAINT_EVERY_MS) {
       lastPaint = clock;
       const span = { from: 0, to, cursor: replay.at };
-      showShop(sceneAt(real, replay.at), { ...span, name: real.name });
+      const scene = sceneAt(real, replay.at);
+      showShop(scene, { ...span, name: real.name });
+      // The chart must not show the future, but a dot needs its whole way.
+      chooseTravellers({ ...scene, requests: real.requests });
       showBeside(sceneAt(plait, replay.at), { ...span, name: plait.name, chosen: null });
     }
     moveDots(replay.at);
@@ -67,14 +74,14 @@ export const REAL_SERVERS = {
   },
   teach: async () => {
     const [real, plait] = recorded.runs.map(outcomeOf);
-    await say(`This is no simulation, but a recording of ${recorded.versions} on three nodes. The lower chart is Plait, recorded in the same way.`, { marks: "#seen-card" });
-    await predict("In both runs, the machine with the cache's primary is killed. For how long does the real Galera take no order?", ["Under a second", "Several seconds", "Until the machine is back"]);
-    await offerDeed("Play the kill.", "Play the recording");
+    await say(`This is no simulation, but a recording of real servers: ${recorded.versions}. The lower chart is Plait, recorded in the same way.`, { marks: "#seen-card" });
+    await predict("In both runs, the machine with the cache's primary is killed. For how long do the real servers take no order?", ["Under a second", "Several seconds", "Until the machine is back"]);
+    await offerDeed("Play the recording, in which one of the three machines is killed.", "Play the recording");
     replay.until = recorded.ends_at;
-    await watch("Orders queue up at the databases that still run. Compare the two charts.", recorded.ends_at - replay.at, "#seen-card");
+    await watch("Requests queue up on the machines that still run. Compare the two charts.", recorded.ends_at - replay.at, "#seen-card");
 
     await result(real.pause < 1000 ? 0 : 1,
-      `Galera took no order for ${seconds(real.pause)}, and Plait for ${seconds(plait.pause)}. Galera waits 5 s before it gives up on a silent machine, and commits nothing meanwhile.`, "#seen-card");
+      `The real servers took no order for ${seconds(real.pause)}, and Plait for ${seconds(plait.pause)}. Galera and Redis's Sentinels wait 5 s before they give up on a silent machine.`, "#seen-card");
     await say("A shorter time-out fails over sooner, but can mistake a slow machine for a dead one. On Linux, these commands repeat the real run.", { code: recorded.runs[0].commands.join("\n") });
     await say("This command, in Plait's source, made both recordings.", { code: recorded.command });
   },

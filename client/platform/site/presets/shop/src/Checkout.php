@@ -68,7 +68,7 @@ final class Checkout
         }
         $writer = $this->orders->writer();
         Timing::of('files', "writes invoice {$order['id']}", fn () => $this->orders->writeInvoice($order['id']));
-        $this->orders->finish($order);
+        Timing::of('payment', 'waits for the provider', fn () => $this->orders->finish($order));
         // An old form that is sent again must not empty the next cart.
         if (Session::get('ordered') !== $key) {
             Session::set('ordered', $key);

@@ -4,7 +4,7 @@ declare(strict_types=1);
 
 namespace Shop;
 
-/** Measures a request's use of the database, the cache and the files, for the header `Server-Timing`. */
+/** Measures a request's use of each service, for the header `Server-Timing`. */
 final class Timing
 {
     /** @var list<string> */

@@ -1,0 +1,62 @@
+// Measures the picture at 100 visits a second, in the console and in the playground: `node picture-bench.js [MINUTES]`.
+import { setTimeout as pause } from "node:timers/promises";
+import { Cluster, launch, open } from "./cluster.js";
+import { serveSite } from "./playground.js";
+
+const MINUTES = Number(process.argv[2] ?? 10);
+const RATE = "100";
+const TRACE_MS = 10000;
+
+// The work of the page's thread from one animation frame to the next: scripts, style, layout and paint. In milliseconds.
+async function frameCosts(browser, page) {
+  await browser.startTracing(page, { categories: ["toplevel", "devtools.timeline", "disabled-by-default-devtools.timeline.frame"] });
+  await pause(TRACE_MS);
+  const { traceEvents } = JSON.parse(await browser.stopTracing());
+
+  const { pid, tid } = traceEvents.find(({ name }) => name === "FireAnimationFrame");
+  const own = traceEvents.filter((event) => event.pid === pid && event.tid === tid).sort((a, b) => a.ts - b.ts);
+  const costs = [];
+  for (const { name, tdur = 0 } of own) {
+    if (name === "BeginMainThreadFrame") costs.push(0);
+    if (name === "ThreadControllerImpl::RunTask" && costs.length) costs[costs.length - 1] += tdur / 1000;
+  }
+  return costs.sort((a, b) => a - b);
+}
+
+async function heapMiB(page) {
+  const session = await page.context().newCDPSession(page);
+  await session.send("HeapProfiler.collectGarbage");
+  const { usedSize, embedderHeapUsedSize = 0 } = await session.send("Runtime.getHeapUsage");
+  await session.detach();
+  return (usedSize + embedderHeapUsedSize) / 2 ** 20;
+}
+
+async function measure(name, address, startBuyers) {
+  const browser = await launch();
+  const page = await open(browser, address, { viewport: { width: 1440, height: 900 } });
+  await startBuyers(page);
+  await page.locator("#about-buyers", { hasText: `${RATE} visits` }).waitFor();
+
+  const began = Date.now();
+  const heaps = [];
+  for (let minute = 1; minute <= MINUTES; minute++) {
+    await pause(began + minute * 60000 - Date.now() - (minute === MINUTES ? TRACE_MS + 5000 : 0));
+    heaps.push(`minute ${minute}: ${(await heapMiB(page)).toFixed(1)} MiB`);
+  }
+  const costs = await frameCosts(browser, page);
+  const mean = costs.reduce((a, b) => a + b) / costs.length;
+  console.log(`${name}: ${costs.length} frames, mean ${mean.toFixed(2)} ms, p99 ${costs[Math.floor(costs.length * 0.99)].toFixed(1)} ms; ${heaps.join(", ")}`);
+  await browser.close();
+}
+
+const [cluster, site] = await Promise.all([Cluster.up(), serveSite()]);
+try {
+  await Promise.all([
+    measure("console", cluster.address, () => cluster.json("load", "buyers", "--rate", RATE, "--for", "1h", "--detach")),
+    measure("playground", `${site.address}#seed=0`, (page) => page.evaluate(async (rate) =>
+      void (await import("./play/run.js")).act({ do: "command", text: `load buyers --rate ${rate}` }), RATE)),
+  ]);
+} finally {
+  site.close();
+  await cluster.remove();
+}
