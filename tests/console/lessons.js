@@ -11,10 +11,10 @@ export const RESULTS = [
   [/Only look at pages\.\|The CDN served \d{3,} pages/, /n1 and n2 sell/],
   [/Each has its own series of ids\.\|n1 gave \d+, \d+, \d+; n2 gave/, /1, 4, 7, 10\.\|n\d gave \d+, /],
   [/Only n1 and n2\.\|n1 and n2 took \d+ orders/, /No, none\.\|All \d+ acknowledged orders are stored once/],
-  [/One of them\.\|Eva has it/, /Both\.\|Eva and Bob got one lamp/],
+  [/One of them\.\|Eva has it/, /Both\.\|Eva and Bob now own the same lamp/],
   [/the cart is lost\.\|.*never got the jam/, /She gets an error\.\|/],
   [/The photo\.\|n2 and n3 can read it/],
-  [/No failed request\.\|\d+ orders were acknowledged, and no request failed/],
+  [/No failed request\.\|During the restarts, \d+ orders were acknowledged, and no request failed/],
   [/Several seconds\.\|The real servers took no order for [5-9]\.\d s, and Plait for 0\.\d+ s/],
 ];
 

@@ -58,10 +58,11 @@ fn the_verdict_and_the_explanation_have_the_same_pause() {
     let story = cluster.plait(&["explain", "--json"]).ok().json()["stories"][0].take();
     let told = story["noticed"][0].as_str().expect("a sentence");
     let told_s: f64 = told.split(' ').rev().nth(1).and_then(|word| word.parse().ok()).expect(told);
-    assert!(
-        told.contains("without an acknowledged order") && (told_s - pause_s).abs() < 0.06,
-        "{told} {pause_s}"
-    );
+    assert!(told.contains("without an acknowledged order") && told_s < pause_s + 0.06, "{told} {pause_s}");
+
+    // On a busy machine, a longer pause may have come before the kill.
+    let is_of_kill = result["longest_pause_because"].as_str().is_some_and(|why| why.contains("killed"));
+    assert!(!is_of_kill || told_s > pause_s - 0.06, "{told} {pause_s}");
 }
 
 #[test]
@@ -76,7 +77,7 @@ fn each_kind_of_damage_to_the_orders_makes_the_verdict_invalid() {
     let damages = [
         ("sql", "DELETE FROM plait_orders WHERE id = ID", "is lost"),
         ("sql", "INSERT INTO plait_orders (visit, writer) VALUES (2, 'n1')", "more than once"),
-        ("sql", "INSERT INTO plait_orders (visit, writer) VALUES (1, 'n1')", "refused order is stored"),
+        ("sql", "INSERT INTO plait_orders (visit, writer) VALUES (1, 'n1')", "no buyer placed"),
         ("files", "var/plait-buyers/ID", "has no invoice"),
     ];
 
@@ -120,6 +121,13 @@ fn a_modelled_box_exists_only_while_buyers_come() {
     assert_ne!(cluster.plait(&["load", "buyers", "--for", "1s"]).code, Some(0));
     await_orders(&cluster.dir(), 10);
     assert_eq!(end(load).json()["verdict"], "valid");
+
+    let killed = begin(&cluster, &[]);
+    cluster.plait(&["kill", "lb1", "lb2"]).ok();
+    killed.process().expect("the load runs").signal(libc::SIGKILL);
+    assert_eq!(killed.end(LIMIT).code, None);
+    cluster.plait(&["start", "lb1"]).ok();
+    std::fs::remove_file(cluster.dir().join("run/buyers.json")).expect("the killed load has left it");
 
     let next = begin(&cluster, &[]);
     let units = snapshot(&cluster.dir())["buyers"]["units"].take();

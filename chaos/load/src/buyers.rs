@@ -76,7 +76,7 @@ impl Options {
 }
 
 /// The state of one visit.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Visit {
     pub number: u64,
     /// From 1 to [`PRODUCTS`].

@@ -80,6 +80,10 @@ pub struct Answers {
     pub counts: Option<Counts>,
     /// The longest time without an acknowledgement.
     pub pause_us: Option<u64>,
+    /// The part of that pause that lies before the fault.
+    pub pause_before_us: u64,
+    /// True if the counts end at a later fault, while this one still stood.
+    pub is_cut_short: bool,
     /// The time from the beginning of the fault to the first record.
     pub unobserved_us: u64,
     pub nodes: [bool; 3],
@@ -87,22 +91,31 @@ pub struct Answers {
     pub valid: bool,
 }
 
-/// A load that began this much after a fault has missed its first effects, in microseconds.
+/// Two moments that are nearer than this count as one, in microseconds. A load that began later has missed the first
+/// effects of a fault.
 const LATE_US: u64 = 500_000;
 
 impl Answers {
-    /// The answers during one of the `faults`. An effect is told with the newest fault that a person has made. A load is
-    /// preferred to the health checks. `observations` must be sorted by their ends.
+    /// The answers from one of the `faults` until its end, or until the next one that a person has made. A pause that
+    /// began in that time counts in full. A load is preferred to the health checks. `observations` must be sorted by
+    /// their ends.
     pub fn during(fault: &Incident, faults: &[Incident], observations: &[Observation]) -> Option<Answers> {
-        let later = faults.iter().filter(|other| other.kind != Kind::Server && other.from_us > fault.from_us);
-        let next_us = later.map(|other| other.from_us).min().unwrap_or(u64::MAX);
+        let is_later =
+            |other: &&Incident| other.kind != Kind::Server && other.from_us > fault.from_us + LATE_US;
+        let next_us = faults.iter().filter(is_later).map(|other| other.from_us).min().unwrap_or(u64::MAX);
         let end_us = fault.to_us.unwrap_or(u64::MAX).min(next_us);
+        let is_cut_short = next_us < fault.to_us.unwrap_or(u64::MAX);
 
         // A pause can outlast its fault, so records after the end count for as long as they tell of one that began before.
         let first = observations.partition_point(|it| it.to_us <= fault.from_us);
         let last =
             observations.partition_point(|it| it.to_us < end_us.saturating_add(crate::tell::RECOVERY_US));
-        let nearby = &observations[first..last.max(first)];
+        let goes_on = |it: &&Observation| {
+            it.witness == Witness::HealthCheck && it.counts.acknowledged == 0
+                || it.pause_us.is_some_and(|[from, _]| from < end_us)
+        };
+        let last = last.max(first) + observations[last.max(first)..].iter().take_while(goes_on).count();
+        let nearby = &observations[first..last];
 
         let during = || nearby.iter().filter(|it| it.from_us < end_us);
         let first = during().find(|it| it.witness != Witness::HealthCheck).or(during().next())?;
@@ -125,9 +138,21 @@ impl Answers {
             own.filter_map(|it| it.pause_us).collect()
         };
         let overlapping = pauses.into_iter().filter(|[from, to]| *from < end_us && fault.from_us < *to);
-        let pause_us = overlapping.map(|[from, to]| to.min(next_us).saturating_sub(from)).max();
+        // A pause begins with the last acknowledgement, which comes just before the fault that causes it.
+        let own_part =
+            |[from, to]: [u64; 2]| [from, if from + LATE_US < next_us { to } else { to.min(next_us) }];
+        let longest = overlapping.map(own_part).max_by_key(|[from, to]| to.saturating_sub(*from));
 
-        Some(Answers { witness, counts: Some(counts), pause_us, unobserved_us, nodes, valid: true })
+        Some(Answers {
+            witness,
+            counts: Some(counts),
+            pause_us: longest.map(|[from, to]| to.saturating_sub(from)),
+            pause_before_us: longest.map_or(0, |[from, _]| fault.from_us.saturating_sub(from)),
+            is_cut_short,
+            unobserved_us,
+            nodes,
+            valid: true,
+        })
     }
 
     /// True if a load has counted all its answers, so that the servers' own counts would only repeat them.
@@ -154,9 +179,14 @@ impl Answers {
         if let Some(pause_us) = answers.pause_us {
             all.push(format!("The longest time without an acknowledged {one} was {}.", span(pause_us)));
         }
+        if answers.pause_before_us > LATE_US {
+            all.push(format!("That pause began {} before this fault.", span(answers.pause_before_us)));
+        }
         if let Some(Counts { acknowledged, refused, unknown }) = answers.counts {
+            let when = if answers.is_cut_short { "until the next fault" } else { "in that time" };
+            let were = if acknowledged == 1 { "was" } else { "were" };
             all.push(format!(
-                "Of {several} in that time, {acknowledged} were acknowledged, {refused} refused, and {unknown} had no known outcome."
+                "Of {several} {when}, {acknowledged} {were} acknowledged, {refused} refused, and {unknown} had no known outcome."
             ));
         }
 

@@ -280,12 +280,32 @@ fn the_pause_is_that_of_the_buyers_whatever_the_nodes_say() {
         first.noticed,
         [
             "The longest time without an acknowledged order was 6.15 s.",
-            "Of the buyers' orders in that time, 60 were acknowledged, 1 refused, and 0 had no known outcome.",
+            "Of the buyers' orders until the next fault, 60 were acknowledged, 1 refused, and 0 had no known outcome.",
             "The shop sold on n2 and n3.",
         ]
     );
     assert!(!first.happened.concat().contains("leader"), "{first:?}");
     assert_eq!(second.noticed[0], "The longest time without an acknowledged order was 20 s.");
+}
+
+#[test]
+fn an_outage_is_told_in_full_with_the_fault_that_began_it() {
+    let outage = |to_ms: u64| Observation {
+        pause_us: Some([950_000, to_ms * 1000]),
+        ..observation(Witness::Orders, [to_ms - 250, to_ms], 0)
+    };
+    let observations: Vec<Observation> = (1250..=31_000).step_by(250).map(outage).collect();
+    let whole = "The longest time without an acknowledged order was 30 s.";
+
+    // One command for two boxes, and a second fault in the middle of the outage.
+    for (second_ms, is_older) in [(1003, false), (4000, true)] {
+        let events = events(&format!("1000 n1 killed\n{second_ms} n2 killed"));
+        let [first, second] = &observed_stories(&events, &observations)[..] else { panic!() };
+
+        assert_eq!([&first.noticed[0], &second.noticed[0]], [whole; 2]);
+        assert_eq!(first.noticed[1].contains("until the next fault"), is_older, "{first:?}");
+        assert_eq!(second.noticed[1] == "That pause began 3.05 s before this fault.", is_older, "{second:?}");
+    }
 }
 
 #[test]

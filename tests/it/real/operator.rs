@@ -10,6 +10,7 @@ use plait_tests::wait;
 #[ignore = "nightly"]
 fn each_incident_of_an_operator_is_diagnosed() {
     let Some(cluster) = start("real-operator", &[]) else { return };
+    a_shutdown_at_a_commit_is_an_unknown_outcome(&cluster);
     servers_that_refuse_or_hold_their_clients_are_not_called_available(&cluster);
     settings_that_refuse_ordinary_clients_are_named(&cluster);
     a_split_brain_is_named_and_so_are_the_rows_that_it_leaves(&cluster);
@@ -23,6 +24,19 @@ fn explained(cluster: &Cluster, text: &str) -> String {
             cluster.plait(&["explain", "-n", "20"]).ok().out.split_whitespace().collect::<Vec<_>>().join(" ");
         if told.contains(text) { Ok(told) } else { Err(told) }
     })
+}
+
+/// A trigger gives the error of a server that shuts down.
+fn a_shutdown_at_a_commit_is_an_unknown_outcome(cluster: &Cluster) {
+    let signal = "SIGNAL SQLSTATE '08S01' SET MYSQL_ERRNO = 1053";
+    let set_up = format!(
+        "CREATE TABLE closing (id INT PRIMARY KEY); CREATE TRIGGER ends BEFORE INSERT ON closing FOR EACH ROW {signal}"
+    );
+    cluster.plait(&["sql", "-e", &set_up]).ok();
+
+    cluster.plait(&["sql", "-e", "INSERT INTO closing VALUES (1)"]).refused(3);
+    cluster.plait(&["sql", "-e", "BEGIN; INSERT INTO closing VALUES (1)"]).refused(1);
+    cluster.plait(&["sql", "-e", "DROP TABLE closing"]).ok();
 }
 
 fn settings_that_refuse_ordinary_clients_are_named(cluster: &Cluster) {

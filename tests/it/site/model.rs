@@ -110,6 +110,28 @@ impl Shop<'_> {
 }
 
 #[test]
+fn a_site_that_refuses_the_connection_has_refused_the_order() {
+    let site = Site::new();
+    if site.up("site", &[]).is_none() {
+        return;
+    }
+    let shop = Shop { site: &site, dir: site.home.join("default") };
+    let load = Running::start(&mut site.command(&["load", "buyers", "--for", "30m", "--json"]));
+    await_orders(&shop.dir, 10);
+
+    site.plait(&["site", "down"]).ok();
+    let since_ms = now_ms();
+    let outcomes = wait::until("buyers find the site closed", WAIT_MAX, || {
+        let orders = shop.requests_since(since_ms).into_iter().filter(|request| request["step"] == "order");
+        let outcomes: Vec<Value> =
+            orders.map(|mut order| order["outcome"].take()).filter(|it| !it.is_null()).collect();
+        if outcomes.len() >= 5 { Ok(outcomes) } else { Err(format!("{outcomes:?}")) }
+    });
+    assert!(outcomes.iter().all(|outcome| outcome == "refused"), "{outcomes:?}");
+    assert_eq!(end(load).json()["verdict"], "valid");
+}
+
+#[test]
 fn the_model_and_the_real_site_give_the_same_kinds_of_outcome() {
     let (real, modelled) = (Site::new(), Site::new());
     if real.up("site", &[]).is_none() {

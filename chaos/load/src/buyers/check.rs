@@ -63,14 +63,16 @@ pub(super) fn compare(orders: &BTreeMap<u64, Order>, stored: &Stored) -> Vec<Str
         }
     }
 
-    let is_refused = |visit: &u64| orders.get(visit).is_none_or(|order| order.outcome == Outcome::No);
+    let is_refused = |visit: &u64| orders.get(visit).is_some_and(|order| order.outcome == Outcome::No);
     let refused: Vec<u64> = ids_of.keys().copied().filter(is_refused).collect();
+    let unplaced: Vec<u64> = ids_of.keys().copied().filter(|visit| !orders.contains_key(visit)).collect();
     let doubled: Vec<u64> = ids_of.iter().filter(|(_, ids)| ids.len() > 1).map(|(visit, _)| *visit).collect();
 
     let kinds = [
         (lost, "acknowledged order is lost", "acknowledged orders are lost"),
         (without_invoice, "acknowledged order has no invoice", "acknowledged orders have no invoice"),
         (refused, "refused order is stored", "refused orders are stored"),
+        (unplaced, "order is stored that no buyer placed", "orders are stored that no buyer placed"),
         (doubled, "order is stored more than once", "orders are stored more than once"),
     ];
     let sentence = |(visits, one, several): (Vec<u64>, &str, &str)| match visits[..] {

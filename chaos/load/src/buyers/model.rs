@@ -79,6 +79,8 @@ struct Server {
     pages: RefCell<BTreeMap<u64, Duration>>,
     /// Number of requests on which a web server works.
     busy: Cell<usize>,
+    /// The POSTs that a paused web server has got and not begun, and for which nobody waits any more.
+    abandoned: RefCell<Vec<(Visit, Step)>>,
 }
 
 impl Server {
@@ -90,6 +92,7 @@ impl Server {
             health: Cell::default(),
             pages: RefCell::default(),
             busy: Cell::default(),
+            abandoned: RefCell::default(),
         }
     }
 }
@@ -199,7 +202,7 @@ impl<'a, N: Network + Units> Model<'a, N> {
     async fn pass(
         &self,
         level: &Level,
-        step: Step,
+        (visit, step): (&Visit, Step),
         trace: &Trace<'_>,
         serve: impl AsyncFn(&Server, HopId) -> Reply,
     ) -> Passed {
@@ -218,9 +221,12 @@ impl<'a, N: Network + Units> Model<'a, N> {
                 until(self.network, || self.state(server) == UnitState::Killed || self.is_out(server)).await;
                 None
             };
+            let has_begun = Cell::new(false);
             let served = async {
                 self.while_paused(server).await;
-                let reply = serve(server, hop).await;
+                has_begun.set(true);
+                // Each level would otherwise hold all later ones in its future, several times over.
+                let reply = Box::pin(serve(server, hop)).await;
                 self.while_paused(server).await;
                 Some(reply)
             };
@@ -235,6 +241,9 @@ impl<'a, N: Network + Units> Model<'a, N> {
             trace.fail(hop, &why);
             passed = Passed::Broken(why);
             if step != Step::Page {
+                if server.node.is_some() && !has_begun.get() {
+                    server.abandoned.borrow_mut().push((visit.clone(), step));
+                }
                 break;
             }
         }
@@ -243,12 +252,12 @@ impl<'a, N: Network + Units> Model<'a, N> {
 
     async fn to_web_server(&self, visit: &Visit, step: Step, trace: &Trace<'_>) -> Reply {
         let serve = async |server: &Server, _| self.application(server, visit, step, trace).await;
-        self.pass(&self.webs, step, trace, serve).await.reply(step)
+        self.pass(&self.webs, (visit, step), trace, serve).await.reply(step)
     }
 
     async fn to_balancer(&self, visit: &Visit, step: Step, trace: &Trace<'_>) -> Reply {
         let serve = async |_: &Server, _| self.to_web_server(visit, step, trace).await;
-        self.pass(&self.balancers, step, trace, serve).await.reply(step)
+        self.pass(&self.balancers, (visit, step), trace, serve).await.reply(step)
     }
 
     async fn page(&self, cdn: &Server, hop: HopId, visit: &Visit, trace: &Trace<'_>) -> Reply {
@@ -290,13 +299,16 @@ impl<N: Network + Units> Front for Model<'_, N> {
             trace.note(hop, "passes each POST on");
             self.to_balancer(visit, step, trace).await
         };
-        self.pass(&self.cdns, step, trace, serve).await.reply(step)
+        self.pass(&self.cdns, (visit, step), trace, serve).await.reply(step)
     }
 
     async fn maintain(&self) {
         let mut checks = Tasks::default();
         for server in [&self.cdns, &self.balancers, &self.webs].into_iter().flat_map(|level| &level.servers) {
             checks.add(self.keep_checking(server));
+        }
+        for server in &self.webs.servers {
+            checks.add(self.keep_serving_abandoned(server));
         }
         checks.add(self.keep_removing_carts());
         checks.finish().await;

@@ -19,7 +19,7 @@ const DRAWN_RATE_MAX: u32 = 25;
 const OPEN_SHOWN: usize = 120;
 /// A gap is reported as a pause if it exceeds the usual time between two requests by this much.
 const PAUSE_MIN: Duration = Duration::from_millis(150);
-const PAUSES_KEPT: usize = 16;
+const PAUSES_KEPT: usize = 32;
 /// The rates of the units are those of this last stretch of time.
 const RECENT: Duration = Duration::from_secs(2);
 const OWN_IDS_SHOWN: usize = 3;
@@ -164,12 +164,11 @@ impl<'a> Records<'a> {
     }
 
     pub(super) fn begin<'t>(&self, visit: u64, step: Step, now: &'t dyn Fn() -> Duration) -> Trace<'t> {
-        let request = Request { visit, step, from: now(), to: None, reply: None, hops: Vec::new() };
-        (self.listener)(&request);
+        let trace = Trace::new(visit, step, now);
+        (self.listener)(&trace.request.borrow());
 
-        let request = Rc::new(RefCell::new(request));
-        self.state.borrow_mut().open.insert((visit, step as usize), request.clone());
-        Trace { request, now }
+        self.state.borrow_mut().open.insert((visit, step as usize), trace.request.clone());
+        trace
     }
 
     pub(super) fn end(&self, trace: Trace<'_>, reply: Reply) {
@@ -205,7 +204,13 @@ impl<'a> Records<'a> {
             state.longest_pause = pause;
         }
         if self.is_notable(pause) {
-            push_bounded(&mut state.pauses, pause, PAUSES_KEPT);
+            state.pauses.push_back(pause);
+        }
+
+        // The oldest pause is forgotten, unless it is the longest.
+        if state.pauses.len() > PAUSES_KEPT {
+            let oldest = usize::from(state.pauses[0].from == state.longest_pause.from);
+            state.pauses.remove(oldest);
         }
     }
 

@@ -128,7 +128,12 @@ pub struct Trace<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct HopId(usize);
 
-impl Trace<'_> {
+impl<'a> Trace<'a> {
+    pub(super) fn new(visit: u64, step: Step, now: &'a dyn Fn() -> Duration) -> Trace<'a> {
+        let request = Request { visit, step, from: now(), to: None, reply: None, hops: Vec::new() };
+        Trace { request: Rc::new(RefCell::new(request)), now }
+    }
+
     pub fn elapsed(&self) -> Duration {
         (self.now)().saturating_sub(self.request.borrow().from)
     }

@@ -33,7 +33,7 @@ fn each_outcome_allows_only_its_own_numbers_of_rows() {
         (Some(Outcome::Unknown), 1, None),
         (Some(Outcome::Unknown), 2, Some("more than once")),
         // This visit has never sent an order.
-        (None, 1, Some("refused order is stored")),
+        (None, 1, Some("no buyer placed")),
     ];
 
     for (outcome, rows, expected) in cases {

@@ -63,7 +63,11 @@ function ownRows({ name, database, newest_ids: newest }) {
 const serviceCell = (kind, title, ...parts) =>
   el("div", { class: `service ${kind}` }, el("span", { class: "service-name" }, title), ...parts, el("div", { class: "units" }));
 
-/** @param {string} name @param {number} position @returns {{ element: HTMLElement, show: (node: NodeState, buyers: Buyers | null) => void }} */
+/**
+ * `show` takes the traffic from the buyers that come now, and the rows from `writers`, who may have left.
+ * @param {string} name @param {number} position
+ * @returns {{ element: HTMLElement, show: (node: NodeState, buyers: Buyers | null, writers: Buyers | null) => void }}
+ */
 export function makeMachine(name, position) {
   const [trouble, raftRole] = [el("span", { class: "trouble" }), el("small", { class: "raft" })];
   const buttons = makeNodeButtons(name);
@@ -98,7 +102,7 @@ export function makeMachine(name, position) {
     element.classList.toggle("old", copy?.is_current === false);
   }
 
-  return { element, show: (node, buyers) => {
+  return { element, show: (node, buyers, writers) => {
     const runs = node.process === "running";
     element.classList.toggle("down", !runs);
     element.classList.toggle("out", !runs || node.cut_off || !(node.database.works || node.files.works));
@@ -119,6 +123,6 @@ export function makeMachine(name, position) {
     cacheText.title = node.cache.text;
 
     for (const service of /** @type {const} */ (["cache", "database", "files"])) cells[service].classList.toggle("failing", runs && !node[service].works);
-    showData(node, buyers);
+    showData(node, writers);
   } };
 }

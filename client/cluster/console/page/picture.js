@@ -7,6 +7,7 @@ import { makeMachine } from "./machine.js";
 import { makeUnit } from "./units.js";
 
 export const PEOPLE = 9;
+const COPIES_STAY_MS = 30000;
 export const NODE_LINKS = ["n1-n2", "n2-n3", "n1-n3"];
 /** The part of its machine in which a unit stands. Any other one belongs to the web server. @type {Record<string, string>} */
 const UNIT_CELLS = { galera: "database", redis: "cache", sentinel: "cache", "redis-door": "cache", gluster: "files" };
@@ -124,7 +125,9 @@ export function showPicture(scene, units) {
   classes.toggle("one-machine", Boolean(cluster.is_single));
   classes.toggle("idle", !buyers);
 
-  cluster.nodes.forEach((node, at) => machines[at].show(node, buyers));
+  // The copies stay for a while after the buyers have left, beside the verdict on them.
+  const lastBuyers = shop && scene.at - shop.buyers.at < COPIES_STAY_MS ? shop.buyers : null;
+  cluster.nodes.forEach((node, at) => machines[at].show(node, buyers, buyers ?? lastBuyers));
   nodeLinks.forEach((link) => link.show(cluster.links));
   showLabels(scene, units, buyers);
 

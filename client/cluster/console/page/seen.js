@@ -25,7 +25,7 @@ function buyersInSight({ shop, points }, from) {
 /** @param {Scene} scene @param {Buyers | null} buyers @param {number} from @param {number} to @returns {Answered[]} */
 function answersOf({ requests, points }, buyers, from, to) {
   if (buyers) {
-    return requests.filter((request) => request.step === buyers.subject && (request.to ?? 0) >= from && (request.to ?? 0) <= to)
+    return requests.filter((request) => request.step === buyers.subject && (request.to ?? 0) >= Math.max(from, buyers.began) && (request.to ?? 0) <= to)
       .map((request) => ({ at: request.to ?? 0, ms: (request.to ?? 0) - request.from, outcome: request.outcome ?? "", request }));
   }
 

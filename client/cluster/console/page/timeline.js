@@ -37,8 +37,8 @@ export function faultBands(stories, from, to, x, height) {
   const faults = stories.filter((story) => story.from_us / 1000 < to && (story.to_us ?? Infinity) / 1000 > from);
   return faults.flatMap((story, at) => {
     const [left, right] = [x(story.from_us / 1000), x((story.to_us ?? Infinity) / 1000)];
-    const room = Math.floor((x((faults[at + 1]?.from_us ?? Infinity) / 1000) - left - 6) / 6.4);
-    const name = story.title.length <= room ? story.title : room > 3 ? `${story.title.slice(0, room - 1)}…` : "";
+    const room = Math.floor((x((faults[at + 1]?.from_us ?? Infinity) / 1000) - left - 6) / 7);
+    const name = story.title.length <= room ? story.title : room > 8 ? `${story.title.slice(0, room - 1)}…` : "";
     return [draw("rect", { class: "band", x: left, width: Math.max(right - left, 2), y: 0, height }, draw("title", {}, story.title)),
       draw("text", { class: "band-name", x: left + 3, y: 11 }, name)];
   });

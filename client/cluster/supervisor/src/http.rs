@@ -60,10 +60,29 @@ impl Request {
     }
 
     pub async fn send(self, address: SocketAddr, patience: Duration) -> Result<Page, String> {
-        match tokio::time::timeout(patience, self.exchange(address)).await {
-            Ok(page) => page.map_err(|e| e.to_string()),
-            Err(_) => Err(format!("no answer within {} s", patience.as_secs_f64())),
+        self.attempt(address, patience).await.map_err(|error| error.to_string())
+    }
+
+    /// `None` if the server has refused the connection, which proves that nothing was sent.
+    pub async fn send_unless_refused(
+        self,
+        address: SocketAddr,
+        patience: Duration,
+    ) -> Result<Option<Page>, String> {
+        let is_refusal = |error: &std::io::Error| error.kind() == std::io::ErrorKind::ConnectionRefused;
+        match self.attempt(address, patience).await {
+            Err(error) if error.downcast_ref().is_some_and(is_refusal) => Ok(None),
+            page => page.map(Some).map_err(|error| error.to_string()),
         }
+    }
+
+    async fn attempt(
+        self,
+        address: SocketAddr,
+        patience: Duration,
+    ) -> Result<Page, Box<dyn std::error::Error + Send + Sync>> {
+        let late = |_| format!("no answer within {} s", patience.as_secs_f64());
+        tokio::time::timeout(patience, self.exchange(address)).await.map_err(late)?
     }
 
     async fn exchange(self, address: SocketAddr) -> Result<Page, Box<dyn std::error::Error + Send + Sync>> {

@@ -62,8 +62,10 @@ impl Site {
 
 impl Front for Site {
     async fn send(&self, visit: &mut Visit, step: Step, trace: &Trace<'_>) -> Reply {
-        let page = match self.request(visit, step).send(self.layout.front(), REQUEST_MAX).await {
-            Ok(page) => page,
+        let page = match self.request(visit, step).send_unless_refused(self.layout.front(), REQUEST_MAX).await
+        {
+            Ok(Some(page)) => page,
+            Ok(None) => return Reply::new(Outcome::No, "the site refuses the connection"),
             Err(why) => return Reply::unanswered(step, why),
         };
 

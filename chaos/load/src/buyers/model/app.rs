@@ -1,7 +1,7 @@
 //! The shop's application on one modelled web server. It keeps carts in the cache, orders in the database, and invoices
 //! in the shared files.
 
-use super::{Model, Server, Units};
+use super::{Model, Server, UnitState, Units};
 use crate::buyers::pool::Failure;
 use crate::buyers::{PRODUCTS, Reply, Step, Stock, Trace, Visit};
 use crate::client::{Connection, Network};
@@ -98,6 +98,23 @@ impl<N: Network + Units> Model<'_, N> {
             Step::Order => self.order(node, visit, trace).await,
         };
         result.unwrap_or_else(|Failure { outcome, why }| Reply::new(outcome, why))
+    }
+
+    /// A web server that was paused goes on with the requests in its sockets, although their buyers have left. One that
+    /// was killed has lost them.
+    pub(super) async fn keep_serving_abandoned(&self, server: &Server) {
+        let now = || self.network.now();
+        loop {
+            until(self.network, || !server.abandoned.borrow().is_empty()).await;
+            self.while_paused(server).await;
+
+            for (visit, step) in server.abandoned.take() {
+                if self.state(server) == UnitState::Running {
+                    Box::pin(self.application(server, &visit, step, &Trace::new(visit.number, step, &now)))
+                        .await;
+                }
+            }
+        }
     }
 
     /// The name of a cart. It differs from those that an earlier run may have left.

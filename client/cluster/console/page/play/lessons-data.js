@@ -13,6 +13,13 @@ async function endBuyers() {
   await waitUntil(() => now.whole?.job?.state === "ended");
 }
 
+/** Begins again with an empty table and few buyers. @param {string} options @returns {Promise<void>} */
+async function reopenShop(options) {
+  await endBuyers();
+  await startBuyers(`--rate ${SLOW_RATE} ${options}`);
+  await waitUntil(() => !now.moment?.shop?.has_ended);
+}
+
 /** @param {number[]} ids @returns {boolean} */
 const areInStepsOfThree = (ids) => ids.every((id) => id % 3 === ids[0] % 3);
 
@@ -20,13 +27,13 @@ const areInStepsOfThree = (ids) => ids.every((id) => id % 3 === ids[0] % 3);
 export const THREE_WRITERS = {
   title: "Three writers, unique ids",
   claim: "All three database instances accept reads and writes, and no two rows get the same id.",
-  opening: async () => {},
+  opening: openShop,
   teach: async () => {
     await predict("All three machines take orders at the same time. How do they avoid giving two orders the same id?",
       ["One machine hands out all ids", "Each has its own series of ids", "They retry after a clash"], ".service.database");
-    await offerDeed("Let a few buyers come, slowly enough to follow each order.", "Let buyers order", ".service.database");
-    await startBuyers(`--rate ${SLOW_RATE}`);
+    await offerDeed("Open a new shop with few buyers, so that you can follow each order.", "Open a quiet shop", ".service.database");
     showWatching("Each new row shows its id, and the machine that wrote it.", ".service.database");
+    await reopenShop("");
     await waitUntil(() => NODES.every((name) => now.moment?.shop?.buyers.own_ids[name]?.length === 3));
 
     const series = Object.entries(buyers().own_ids);
@@ -36,9 +43,7 @@ export const THREE_WRITERS = {
     await predict("To avoid conflicts, Magento's cloud usually sends all SQL to one machine. Which ids do the orders get then?", ["1, 2, 3, 4", "1, 4, 7, 10"]);
     await offerDeed("Open a new shop, in which all web servers use one machine's database.", "Use one writer");
     showWatching("The last buyers leave, and new ones come.", ".service.database");
-    await endBuyers();
-    await startBuyers(`--rate ${SLOW_RATE} --one-writer`);
-    await waitUntil(() => !now.moment?.shop?.has_ended);
+    await reopenShop("--one-writer");
     const meter = new Meter();
     await waitUntil(() => meter.orders.length >= 5);
 
@@ -54,7 +59,7 @@ export const SPLIT = {
   claim: "Transactional integrity is guaranteed: the copies never contradict each other.",
   opening: openShop,
   teach: async () => {
-    await predict("n3 is cut off from n1 and n2, but it runs, and buyers can reach it. Which machines go on selling?",
+    await predict("Suppose n3 is cut off from n1 and n2, but runs, and buyers can reach it. Which machines go on selling?",
       ["All three, and they merge later", "Only n1 and n2", "None"], "#machine-n3");
     await press("Cut n3's links to the other machines. That is a network partition.", "Cut n3", "cut n3");
     const meter = new Meter();
@@ -117,9 +122,9 @@ export const LAST_LAMP = {
   teach: async () => {
     const answers = ["Neither", "One of them", "Both"];
     await predict("One lamp is left. Eva on n1 and Bob on n3 both see it, and both buy it. Who is told \"it is yours\"?", answers);
-    await offerDeed("Let them race. Each reads the stock, sets it to 0, and commits.", "Let both buy");
+    await offerDeed("Let them race. Both read the stock first. Then Eva sets it to 0 and commits, and a moment later Bob does.", "Let both buy");
     const winners = await raceForLamp(1);
-    await result(winners.length, `${listed(winners)} has it. A transaction is refused if its row has changed since it began. The shop must catch that error, and try again.`, ".notes p");
+    await result(winners.length, `${listed(winners)} has it. The other is refused with error 1213, at COMMIT at the latest, because the row has changed. The shop must retry, and then finds no stock.`, ".notes p");
 
     await predict("That was Plait's database. Magento's cloud runs MariaDB Galera, whose rules Plait can imitate. Who is told \"it is yours\" then?", answers);
     await offerDeed("Restart the machines with Galera's rules, and repeat the race.", "Use Galera's rules");
@@ -128,7 +133,7 @@ export const LAST_LAMP = {
     await carryOut("up --set galera_compat=on");
     await watch("All three machines serve again.", 1500);
     const underGalera = await raceForLamp(2);
-    await result(underGalera.length, `${listed(underGalera)} got one lamp: a lost update. Galera refuses two writes that overlap in time. It does not check what Bob had read before.`, ".notes p");
+    await result(underGalera.length, `${listed(underGalera)} now own the same lamp: a lost update. Bob wrote after Eva's commit, so Galera saw no conflict. It does not check what he had read earlier.`, ".notes p");
     await say("The copies agree, and the shop is still wrong. So let the UPDATE itself test the stock, and check that it has changed a row.",
       { code: "UPDATE stock SET pieces = pieces - 1\nWHERE id = 1 AND pieces > 0" });
   },
@@ -165,10 +170,10 @@ export const CART = {
     const seen = (/** @type {{ isAcknowledged: boolean, isKept: boolean }} */ { isAcknowledged, isKept }) => (isAcknowledged ? Number(!isKept) : 2);
 
     await say("Unlike the database, the cache has one writer: the primary. Under Redis's rules it answers at once, and copies to the replicas afterwards.", { marks: ".service.cache" });
-    await predict("The primary is cut off from its replicas, just as Eva fills her cart there. What happens to her?", answers, ".cache-role.primary");
+    await predict("The primary is cut off from its replicas, just as Eva puts jam into her cart there. What happens to her?", answers, ".cache-role.primary");
     await offerDeed("Cut the primary off, and let Eva add jam.", "Cut the primary");
     const first = await fillCartInFailover("jam");
-    await result(seen(first), `The new primary, ${first.heir}, ${first.isKept ? "had got" : "never got"} the jam. Asynchronous replication can lose the last acknowledged writes, so orders don't belong in a cache.`, ".notes p");
+    await result(seen(first), `The old primary still thinks that it is one. The new primary, ${first.heir}, ${first.isKept ? "had got" : "never got"} the jam. Asynchronous replication can lose the last acknowledged writes.`, ".notes p");
 
     await predict("Now the primary answers only when a replica has the write too. That is Plait's own rule. What happens to Eva?", answers);
     await offerDeed("Repair the network, change the rule, and cut the primary off again.", "Try it again");
@@ -192,7 +197,7 @@ async function readsPhoto(node) {
 /** @type {Lesson} */
 export const FILES = {
   title: "Four shared directories",
-  claim: "All machines share var, pub/media, pub/static and app/etc, through GlusterFS.",
+  claim: "All machines share var, pub/media, pub/static and app/etc, on a replicated file system.",
   opening: openShop,
   teach: async () => {
     await say("Each machine has its own read-only copy of the code. What the shop writes, such as invoices and uploads, goes to four shared directories.", { marks: ".service.files" });

@@ -11,10 +11,10 @@ export const SHOP = {
   claim: "In Magento's Pro architecture, each of three machines runs the whole shop.",
   opening: openShop,
   teach: async () => {
-    await say("Each dot is a buyer's request: a page, a cart or an order. All of it is Plait's real code, running in your browser.", { marks: "#crowd" });
+    await say("Plait is a testbed for this architecture, and runs here in your browser. Each dot is a buyer's request: a page, a cart or an order.", { marks: "#crowd" });
     await say("The CDN keeps copies of pages, and answers most page requests itself. Carts and orders can't be cached, so they go on.", { marks: "#cdns .unit" });
     await say("A load balancer sends each request to one machine. It keeps checking their health, and leaves out a machine that fails.", { marks: "#balancers .unit" });
-    await say("Each machine has a web server, a cache for carts, a database for orders, and files for invoices. None is an idle spare.", { marks: "#machine-n2" });
+    await say("Each machine has a web server, a cache for carts, a database for orders, and files for invoices. All three work at once.", { marks: "#machine-n2" });
 
     await predict("One machine takes an order. How many machines have it a moment later?", ["Only that one", "Two: it and a backup", "All three"]);
     await offerDeed("Follow one order on its way. You can do that for any request, with a click on its dot.", "Follow an order");
@@ -25,7 +25,7 @@ export const SHOP = {
 
     const holders = holdersOf(order.order_id);
     await result(holders.length - 1,
-      `${order.writer} wrote order ${order.order_id} in ${took((order.to ?? 0) - order.from)}. Now ${listed(holders)} have it. A row has its writer's colour in every copy.`, ".service.database");
+      `${order.writer} wrote order ${order.order_id} in ${took((order.to ?? 0) - order.from)}. Now ${listed(holders)} have it. Each copy shows its newest orders, in their writer's colour.`, ".service.database");
     chooseRequest(null);
     await say("The chart shows each order's outcome. Acknowledged: it is stored. Refused: it is not. Unknown: no clear answer came, so it may be stored.", { marks: "#seen-card" });
   },
@@ -65,7 +65,7 @@ async function killInFront(text, unit) {
 
 /** @type {Lesson} */
 export const EVERY_LEVEL = {
-  title: "A spare at every level",
+  title: "Redundant at every level",
   claim: "The shop is redundant at every level, so it survives any single failure.",
   opening: openShop,
   teach: async () => {
@@ -77,8 +77,8 @@ export const EVERY_LEVEL = {
     await watch("Look at the dots, at the cache's primary, and at the chart.", 5000);
 
     await result(!meter.isSelling ? 2 : meter.pause ? 1 : 0,
-      `Orders stopped for ${seconds(meter.pause)}, and ${counted(meter.failed, "request")} failed. The balancers now use ${listed(meter.writers)}, and ${cachePrimary()} is the cache's new primary. That is a failover.`, "#seen-card");
-    await say("A balancer retries a page on another machine. It never repeats an order that may have arrived, because the buyer could pay twice.", { marks: "#balancers .unit" });
+      `Orders stopped for ${seconds(meter.pause)}, and ${counted(meter.failedOrders, "order")} failed. The balancers now use ${listed(meter.writers)}, and ${cachePrimary()} is the cache's new primary. That is a failover.`, "#seen-card");
+    await say("A balancer retries a page elsewhere, because reading twice is harmless. It never repeats an order that may have arrived: the buyer could pay twice.", { marks: "#balancers .unit" });
 
     await predict("Now a load balancer dies too. What happens to the orders?", ["They go on", "Half of them fail from now on", "They stop"], '[data-unit="lb1"]');
     const balancer = await killInFront("Kill the balancer lb1.", "lb1");
@@ -93,7 +93,7 @@ export const EVERY_LEVEL = {
 /** @type {Lesson} */
 export const TWO_MACHINES = {
   title: "Two machines fail",
-  claim: "Three machines survive the loss of one. The guide promises no more.",
+  claim: "Three machines survive the loss of one. Nobody promises more.",
   opening: async () => {
     await openShop();
     await carryOut("kill n3");
@@ -107,7 +107,7 @@ export const TWO_MACHINES = {
 
     const pages = outage.count("page", "acknowledged");
     await result(outage.isSelling ? 0 : pages > outage.count("page", "refused") ? 1 : 2,
-      `The CDN served ${counted(pages, "page")} from its copies, so the shop looks healthy. But no order was acknowledged for ${seconds(outage.pause)}.`, "#cdns .unit");
+      `The CDN served ${counted(pages, "page")} from its copies, so the shop looks healthy. But ${outage.isSelling ? "orders go on too" : "carts and orders fail"}.`, "#cdns .unit");
     await say("A write needs a quorum: two of three machines. n1 can't tell whether the others are dead, or cut off and still selling. So it refuses.", { marks: "#machine-n1" });
 
     await press("Bring one machine back.", "Start n2", "start n2");
@@ -146,6 +146,6 @@ export const UPSCALING = {
 
     const gap = meter.pause ? `The longest pause took ${seconds(meter.pause)}` : "Orders never paused";
     await result(meter.pause > 2000 ? 2 : meter.failed ? 1 : 0,
-      `${capitalised(counted(meter.count("order", "acknowledged"), "order"))} were acknowledged, and ${counted(meter.failed, "request")} failed. ${gap}. Two machines always ran, but meanwhile there was no spare.`, "#seen-card");
+      `During the restarts, ${counted(meter.count("order", "acknowledged"), "order")} were acknowledged, and ${counted(meter.failed, "request")} failed. ${gap}. While one machine is down, a second failure would stop the shop.`, "#seen-card");
   },
 };

@@ -58,6 +58,11 @@ export class Meter {
     return this.countAll("refused") + this.countAll("unknown");
   }
 
+  /** @returns {number} */
+  get failedOrders() {
+    return this.count("order", "refused") + this.count("order", "unknown");
+  }
+
   /** The longest time without an acknowledged order, in milliseconds. A gap of the usual size is 0. @returns {number} */
   get pause() {
     const { pauses, paused_since: since, at } = buyers();

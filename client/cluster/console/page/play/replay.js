@@ -81,8 +81,8 @@ export const REAL_SERVERS = {
     await watch("Requests queue up on the machines that still run. Compare the two charts.", recorded.ends_at - replay.at, "#seen-card");
 
     await result(real.pause < 1000 ? 0 : 1,
-      `The real servers took no order for ${seconds(real.pause)}, and Plait for ${seconds(plait.pause)}. Galera and Redis's Sentinels wait 5 s before they give up on a silent machine.`, "#seen-card");
-    await say("A shorter time-out fails over sooner, but can mistake a slow machine for a dead one. On Linux, these commands repeat the real run.", { code: recorded.runs[0].commands.join("\n") });
-    await say("This command, in Plait's source, made both recordings.", { code: recorded.command });
+      `The real servers took no order for ${seconds(real.pause)}, and Plait for ${seconds(plait.pause)}. Galera and Redis wait 5 s before they give up on a silent machine.`, "#seen-card");
+    await say("A shorter time-out fails over sooner, but can mistake a slow machine for a dead one. So redundancy shortens an outage, and does not remove it.");
+    await say(`On Linux, these commands repeat the real run. In Plait's source, "${recorded.command}" has made both recordings.`, { code: recorded.runs[0].commands.join("\n") });
   },
 };

@@ -24,7 +24,7 @@ pub fn model_lock(place: &Place, patience: Duration) -> Res<Option<Lock>> {
 }
 
 fn model_runs(place: &Place) -> bool {
-    plan::read(place).is_empty() && matches!(model_lock(place, Duration::ZERO), Ok(None))
+    matches!(model_lock(place, Duration::ZERO), Ok(None))
 }
 
 /// The nodes and units that don't run, by the record of faults.
@@ -59,11 +59,17 @@ pub(super) fn act(place: &Place, unit: &str, deed: Deed) -> Option<Res<Done>> {
         Some((node, _)) => crate::cluster::slots(place).iter().any(|slot| slot.to_string() == node),
         None => crate::cluster::slots(place).len() > 1,
     };
-    if !UNITS.contains(&unit) || !has_unit || !model_runs(place) {
+    if !UNITS.contains(&unit) || !has_unit || !plan::read(place).is_empty() {
         return None;
     }
 
+    // A load that was killed has left its faults behind, and those can still be ended.
     let state = unit_states(place).get(unit).copied().unwrap_or_default();
+    let ends_fault = matches!(deed, Deed::Start | Deed::Resume) && state != UnitState::Running;
+    if !model_runs(place) && !ends_fault {
+        return None;
+    }
+
     let (event, done) = match (deed, state) {
         (Deed::Kill, UnitState::Running | UnitState::Paused) => ("killed", "killed"),
         (Deed::Stop, UnitState::Running | UnitState::Paused) => ("stopped", "stopped"),

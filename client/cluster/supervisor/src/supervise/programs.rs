@@ -309,7 +309,7 @@ impl Supervisor {
         let what = format!("there is no unit '{name}'");
         if names.is_empty() {
             return Fail::state(what, "no site runs on this cluster").next("start one: plait site up").next(
-                "or let buyers come, who bring a model of its CDN and balancers: plait load buyers --detach",
+                "or use a model: while plait load buyers runs on three nodes, there are cdn1, cdn2, lb1, lb2, and n1/php and the like",
             );
         }
         let fail = Fail::usage(what, format!("the units are {}", names.join(", ")));

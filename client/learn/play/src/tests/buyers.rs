@@ -28,6 +28,12 @@ fn no_fault_of_any_box_loses_an_order_or_ends_the_sales() {
 }
 
 #[test]
+fn a_paused_web_server_stores_orders_whose_buyers_have_given_up() {
+    let result = visited(&mut Learner::new(json!({})), "load buyers", &["pause n2/php", "resume n2/php"]);
+    assert!(result["verdict"] == "valid" && result["unknown_done"].as_u64() > Some(0), "{result}");
+}
+
+#[test]
 fn without_a_majority_only_the_cdn_serves_and_the_pause_is_the_outage() {
     let mut learner = Learner::new(json!({}));
     let result = visited(&mut learner, "load buyers", &["kill followers", "mend"]);
