@@ -24,6 +24,7 @@ export function acting(made) {
 
 /** @param {boolean} allowed @returns {void} */
 export function allowActions(allowed) {
+  if (isAllowed === allowed) return;
   isAllowed = allowed;
   for (const one of document.querySelectorAll(".acts")) one.ariaDisabled = String(!allowed);
 }
@@ -64,7 +65,7 @@ export function offer(group, shows) {
   const wereHidden = all.filter((one) => one.hidden);
   // A cluster on other machines has no commands for faults.
   const isOffered = (/** @type {string} */ name) => shows(name) && (!known.hello || commandOf(name) !== "");
-  for (const one of all) one.hidden = Boolean(recording) || !isOffered(one.dataset.button ?? "");
+  for (const one of all) one.toggleAttribute("hidden", Boolean(recording) || !isOffered(one.dataset.button ?? ""));
   // The button that has appeared undoes the deed, so a second press of the same key does no new harm.
   if (focused?.hidden) [...wereHidden, ...all].find((one) => one.checkVisibility())?.focus();
 }

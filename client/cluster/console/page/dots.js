@@ -155,7 +155,8 @@ function marksOf(request, { stops }, age) {
 
   // A slowed dot lags behind its request. It must not be seen at work in a machine that has died since.
   const goal = age <= stop.leaves ? stop : next;
-  if (request.outcome === "acknowledged" && !goal.sign && downMachines.includes(goal.machine)) return marks;
+  const isInDeadMachine = [stop, goal].some(({ machine, sign }) => !sign && downMachines.includes(machine));
+  if (request.outcome === "acknowledged" && isInDeadMachine) return marks;
 
   if (age <= stop.leaves) {
     const aside = Math.min(Math.max(age - stop.arrives - QUEUE_MS, 0) / QUEUE_MS, 1);

@@ -88,7 +88,7 @@ export function makeMachine(name, position) {
   /** @param {NodeState} node @param {Buyers | null} buyers @returns {void} */
   function showData(node, buyers) {
     const copy = buyers?.subject === "order" ? buyers.copies[position] : null;
-    const given = buyers?.own_ids[name];
+    const given = buyers?.own_ids[name]?.toSorted((a, b) => a - b);
     const shown = copy ? { rows: copy.rows, caption: given ? `gives ${given.join(", ")}` : "gives no ids" } : ownRows(node);
     showTiles(rows, "row", shown.rows);
     showTiles(invoices, "invoice", shown.rows.filter((row) => row.has_invoice));
@@ -113,7 +113,7 @@ export function makeMachine(name, position) {
 
     const rate = runs ? Math.round(buyers?.rates[`${name}/web`] ?? 0) : 0;
     const hasQueue = runs && buyers?.open.some(({ hops }) => hops.some((hop) => hop.at === `${name}/web` && hop.to === null));
-    setText(traffic, rate ? `${rate} request${rate === 1 ? "" : "s"} a second` : hasQueue ? "requests wait" : "serves no request");
+    setText(traffic, rate ? `${rate} request${rate === 1 ? "" : "s"} a second` : hasQueue ? "requests wait" : buyers ? "serves no request" : "no requests");
     traffic.classList.toggle("soft", !rate);
 
     const isPrimary = runs && Boolean(node.cache.is_primary);

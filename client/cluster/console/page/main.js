@@ -2,6 +2,7 @@
 import { button, byId, clock, keepOneNode, listed, setText, switchTheme } from "./dom.js";
 import { address, follow, frameAt, known, recording } from "./source.js";
 import { allowActions } from "./commands.js";
+import { currentView } from "./views.js";
 import { moveDots } from "./dots.js";
 import { showShop } from "./shop.js";
 import { followSite } from "./site.js";
@@ -37,7 +38,7 @@ function setDotsClock(at, isRunning) {
   const offset = at - performance.now();
   if (!isRunning) dotsOffset = null;
   else if (dotsOffset === null || Math.abs(offset - dotsOffset) > DOTS_BEHIND_MS / 2) dotsOffset = offset;
-  moveDots(dotsOffset === null ? at : performance.now() + dotsOffset);
+  if (dotsOffset === null) moveDots(at);
 }
 
 /** @returns {void} */
@@ -79,12 +80,12 @@ async function paint() {
     showShop({ ...present, at, stories, requests, points }, { from, to: end, cursor: past?.at ?? null });
     setDotsClock(past ? at : at - DOTS_BEHIND_MS, past ? isPlaying : !trouble);
     showRealNote(frame.cluster);
-    showLog(frame.log);
+    if (currentView() !== "shop") showLog(frame.log);
     showStories(past ? past.at : Infinity);
     if (recording) showLoad(past?.at === end ? known.job : null);
     [slider.min, slider.max] = [String(from), String(end)];
     slider.value = String(past?.at ?? end);
-    showTimeline(from, end, frame.point, past && Number(slider.value));
+    if (currentView() === "inside") showTimeline(from, end, frame.point, past && Number(slider.value));
     slider.ariaValueText = past ? clock(frame.point.at, 1) : "now";
     setText(byId("moment"), clock(frame.point.at, 1));
     document.documentElement.dataset.ready ??= String(Math.round(performance.now()));

@@ -30,20 +30,23 @@ const showSeen = makeSeenChart(byId("seen"), chooseRequest);
 /** @param {Scene} scene @param {ChartSpan} span @returns {void} */
 export function showShop(scene, span) {
   shownShop = { scene, span };
-  const units = unitsOf(scene);
-  showBanner(scene);
-  showPicture(scene, units);
-  showWires(scene, units);
-  chooseTravellers(scene);
 
   // A request that was chosen while it waited gets its newer records.
   if (chosenRequest && !chosenRequest.outcome) {
     const isSame = (/** @type {BuyerRequest} */ request) => chosenRequest !== null && requestKey(request) === requestKey(chosenRequest);
     chosenRequest = scene.requests.findLast(isSame) ?? scene.shop?.buyers.open.find(isSame) ?? chosenRequest;
   }
-  showRequest(chosenRequest, scene.at, closeRequest);
-  showTrail(chosenRequest, scene);
+
+  // The chart reads its size first, and the wires measure the boxes last. So the browser lays the page out only once.
+  const units = unitsOf(scene);
   showSeen(scene, { ...span, chosen: chosenRequest });
+  showRequest(chosenRequest, scene.at, closeRequest);
+  showBanner(scene);
+  showPicture(scene, units);
+  showWires(scene, units);
+
+  chooseTravellers(scene);
+  showTrail(chosenRequest, scene);
 }
 
 // A dot is gone before a click would end.

@@ -6,7 +6,7 @@ import "./nodes.js";
 
 const views = NODES.map((name) => {
   const card = byId(`node-${name}`);
-  const lead = commandButton("Lead", `lead ${name}`, `Let ${name} lead`);
+  const lead = commandButton("Let it lead", `lead ${name}`, `Let ${name} lead`);
   const facts = makeFacts();
   card.querySelector("header")?.append(lead);
   card.append(facts.element);
@@ -14,7 +14,7 @@ const views = NODES.map((name) => {
   return (/** @type {Inside} */ inside, /** @type {NodeState | undefined} */ node) => {
     const role = card.querySelector(".role");
     if (role && inside.role && node?.process === "running") setText(role, inside.role);
-    lead.hidden = node?.process !== "running";
+    lead.hidden = node?.process !== "running" || node.leads;
     facts.show(inside);
   };
 });

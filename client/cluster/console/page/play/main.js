@@ -53,12 +53,14 @@ function paint(lessons, moment, hasJumped) {
   byId("parts").hidden = false;
   if (whole) {
     Object.assign(known, { points: whole.points, events: whole.events, stories: whole.stories, job: whole.job });
-    showNodes(whole.cluster);
     showShop(sceneOf(moment, whole.cluster), spanAt(at / 1e6));
-    showLog(whole.log);
     showStories(Infinity);
     showLoad(whole.job);
-    showTimeline(0, Math.max(now.end / 1e6, WINDOW_MIN_MS), whole.points[whole.points.length - 1], at / 1e6);
+    if (currentView() === "inside") {
+      showNodes(whole.cluster);
+      showLog(whole.log);
+      showTimeline(0, Math.max(now.end / 1e6, WINDOW_MIN_MS), whole.points[whole.points.length - 1], at / 1e6);
+    }
     showPrompts(whole);
     showScenario(whole);
     showConflict(whole.log, lessons.certification);
