@@ -37,7 +37,7 @@ pub async fn within<T>(
     first(async { Some(work.await) }, deadline).await
 }
 
-/// Waits until a condition holds. It is checked whenever the task runs, and at least every [`LOOK_EVERY`].
+/// Waits until a condition holds. It is checked whenever the task runs, and at least every `LOOK_EVERY`.
 pub async fn until(network: &impl Network, holds: impl Fn() -> bool) {
     let condition = poll_fn(|_| if holds() { Poll::Ready(()) } else { Poll::Pending });
     let timer = async {
