@@ -206,8 +206,9 @@ fn effects_stay_accepted(commit: &str) {
         // Release 0.3 did not report the first half of a failed order, so the file has no line for that.
         let lacks_halves = commit == "c83cee4" && recorded.is_none();
         let is_half_done = lacks_halves && ["mail-in-any-case", "message"].contains(&name);
-        // No release has tried an outage, in which a compensation is lost too.
-        let loses_compensation = name == "compensation" && recorded.is_none();
+        // Releases before 0.5 did not try an outage, in which a compensation is lost too.
+        let lacks_outages = ["c83cee4", "cf5ece9"].contains(&commit) && recorded.is_none();
+        let loses_compensation = lacks_outages && name == "compensation";
         let is_of_outage = |case: &Value| case.as_str().unwrap().starts_with("outage:");
         let is_new = |it: &&Value| {
             is_half_done && it["effect"] == "the command fails, and leaves orders +1"
