@@ -6,6 +6,7 @@
 
 mod cache;
 mod files;
+mod lockers;
 mod scripts;
 mod silent;
 mod sql;
@@ -22,12 +23,13 @@ use plait_sql::{Step, StepResult, TableDef};
 use std::fmt;
 
 /// The names of these workloads.
-pub const NAMES: &[&str] = &["sql-model", "cache-model", "files-model", "sql-scripts"];
+pub const NAMES: &[&str] = &["sql-model", "cache-model", "files-model", "sql-scripts", "lockers"];
 
 /// Creates the workload that `load` names; `None` if it has no model.
 pub fn load(plan: &Plan, load: &LoadPlan) -> Option<Box<dyn Load>> {
     let model: Box<dyn Model> = match load.kind.as_str() {
         "sql-model" => Box::new(sql::SqlModel::new(plan, load)),
+        "lockers" => Box::new(lockers::Lockers::new(plan)),
         "sql-scripts" => Box::<scripts::Scripts>::default(),
         "files-model" => Box::new(files::FilesModel::new(plan, load)),
         "cache-model" => Box::new(cache::CacheModel::new(plan, load)),

@@ -15,6 +15,7 @@ pub mod fields;
 pub(crate) mod floods;
 mod forced;
 mod laggards;
+mod lockers;
 mod models;
 mod names;
 mod recoveries;
@@ -186,6 +187,12 @@ pub struct LimitsPlan {
     /// If false, transactions do not wait for the locked rows of other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub row_queues: Option<bool>,
+    /// True if the nodes replay transactions (`sql.replay`).
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub replay: bool,
+    /// The seed from which the limits on sizes in the code of locks get tiny values; see [`plait_base::rare::size`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub small_sizes: Option<u64>,
     /// The [rare paths](plait_base::rare) that are forced, each with its probability in thousandths.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub forced: BTreeMap<String, u64>,
@@ -231,6 +238,8 @@ impl LimitsPlan {
             busy_per_mille: None,
             budget_bytes: None,
             row_queues: None,
+            replay: false,
+            small_sizes: None,
             forced: BTreeMap::new(),
             settings: None,
         }

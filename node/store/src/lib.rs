@@ -19,6 +19,7 @@ mod certify;
 pub mod check;
 mod collation;
 mod collect;
+pub mod conflicts;
 mod counters;
 mod definition;
 mod derived;

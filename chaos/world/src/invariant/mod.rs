@@ -16,6 +16,7 @@ pub mod gaps;
 pub mod horizon;
 pub mod ids;
 pub mod kernel;
+pub mod law;
 pub mod leader;
 pub mod lease;
 pub mod ledger;

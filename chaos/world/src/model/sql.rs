@@ -9,6 +9,7 @@ mod constraint;
 mod draw;
 mod errors;
 mod history;
+mod law;
 mod locks;
 mod reasons;
 mod rivals;
@@ -22,6 +23,7 @@ mod waits;
 
 use super::silent::SilentNodes;
 use super::{Causes, Commit, Kill, Model, RequestId};
+use crate::invariant::law::Law;
 use crate::plan::{LimitsPlan, LoadPlan, Plan};
 use command::{Command, Via};
 use draw::Generator;
@@ -52,6 +54,7 @@ pub struct SqlModel {
     generator: Generator,
     limits: LimitsPlan,
     history: History,
+    law: Law,
     /// The newest state that any client knows to be committed.
     acknowledged: usize,
     /// The entry of the log that has made each state.
@@ -78,10 +81,14 @@ impl SqlModel {
         generator.definitions_per_mille =
             plan.limits.settings.as_ref().map_or(0, |it| it.definitions_per_mille);
 
+        let mut law = Law::default();
+        law.are_tables_replaced = true;
+
         SqlModel {
             generator,
             limits: plan.limits.clone(),
             history: History::new(),
+            law,
             acknowledged: 0,
             entries: vec![Index::ZERO],
             definitions: Vec::new(),
@@ -185,10 +192,13 @@ impl SqlModel {
                 {
                     *value += *rows as i64;
                 }
+                self.follow_locks(pending.id.connection, session, statement, &answer)?;
                 self.check_answer(session, pending, statement, answer)?;
             }
             Command::GetLock(name) | Command::ReleaseLock(name) => {
                 self.check_lock(session, pending, Lock::Named(*name), &text::answer(&results)?, causes)?;
+                let is_held = session.locks.contains(&Lock::Named(*name)) && !session.is_in_doubt;
+                self.follow_name(pending.id.connection, *name, is_held);
             }
             Command::Resolve(id) => self.check_outcome(pending, *id, &text::answer(&results)?)?,
             Command::Columns(table) => self.check_columns(pending, *table, &results)?,
@@ -212,6 +222,7 @@ impl SqlModel {
             _ => {}
         }
 
+        self.follow_ends(pending.id.connection, session, &pending.command)?;
         session.follow(&pending.command, pending.oldest);
         self.acknowledged = self.acknowledged.max(pending.committed_as.unwrap_or_default());
 
@@ -353,6 +364,7 @@ impl Model for SqlModel {
             return;
         }
 
+        self.law.asked(id.connection, id.slot);
         let session = self.sessions.get_mut(&id.connection).expect("the connection is open");
         let oldest = self.acknowledged;
         session.begin_implicitly(&command);
@@ -371,6 +383,7 @@ impl Model for SqlModel {
             }
             (Command::Run(statement, _), Some(open)) => {
                 open.oldest.get_or_insert(oldest);
+                open.ask(statement);
                 ends_snapshot.then(|| open.with(executed(statement)))
             }
             _ => session.open.clone().filter(|_| session.is_committed_by(&command)),
@@ -415,6 +428,9 @@ impl Model for SqlModel {
         // The snapshot stays if the statement has written no row.
         session.is_in_doubt |= session.ends_snapshot(&pending.command);
         session.is_killed = false;
+        if session.open.is_none() || session.is_in_doubt {
+            self.law.forget(id.connection);
+        }
         self.rivals.answered(
             id.connection,
             causes.answered_ns,
@@ -447,6 +463,8 @@ impl Model for SqlModel {
 
     fn closed(&mut self, connection: u64) {
         self.connections.remove(&connection);
+        self.law.forget(connection);
+        self.law.closed(connection).expect("a transaction without a commit breaks no rule here");
         self.rivals.closed(connection);
         self.sessions.remove(&connection);
         self.commands.remove(&connection);

@@ -18,7 +18,7 @@ use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 33] = [
+pub const PROFILES: [&str; 34] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -52,6 +52,7 @@ pub const PROFILES: [&str; 33] = [
     "cache-model",
     "files-model",
     "sql-scripts",
+    "lockers",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -180,6 +181,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         "laggards" => super::laggards::crashing(plan),
         SMALL_DISKS => super::small_disks::with_small_disks(plan),
         "names" => namesakes(plan),
+        "lockers" => super::lockers::overlapping(plan),
         _ if model::NAMES.contains(&profile) => super::models::with_one_model(plan),
         _ => plan,
     })
@@ -207,6 +209,7 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "gaps" | "backups" | "handovers" | "probes" | "attributes" | "laggards" | FLOODS | LARGE_CACHE
         | SMALL_DISKS | RECOVERIES | "donors" | "terms" => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
+        "lockers" if seed % 3 == 1 => Vec::new(),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ if model::NAMES.contains(&profile) => faults(seed, &kinds),
         _ => return None,

@@ -37,6 +37,12 @@ impl LimitsPlan {
         message.contains(REFUSAL) || is_busy && self.proposal_bounds().contains(&0)
     }
 
+    /// Returns whether transactions may conflict although their locks do not, or may not wait although they do.
+    pub(crate) fn blurs_locks(&self) -> bool {
+        let is_forced = |site: &Site| site.impact() == Impact::Conflict && self.forced_per_mille(*site) > 0;
+        self.small_sizes.is_some() || Site::ALL.iter().any(is_forced)
+    }
+
     /// The probability with which a site fires, in thousandths.
     pub fn forced_per_mille(&self, site: Site) -> u64 {
         match self.forced.get(site.name()) {
@@ -57,6 +63,8 @@ pub(super) fn impact_max(seed: u64, profile: &str) -> Option<Impact> {
             2 | 4 => Some(Impact::Rerun),
             _ => Some(Impact::Refusal),
         },
+        "lockers" if seed % 5 == 0 => Some(Impact::Conflict),
+        "lockers" if seed % 5 < 3 => Some(Impact::Rerun),
         _ if !seed.is_multiple_of(2) => None,
         "swarm-std" | "bookings" | "triggers" | "names" => Some(Impact::Conflict),
         "objects" | "pieces" | "contents" | "checkpoints" | "backups" | "memory" => Some(Impact::Rerun),

@@ -113,6 +113,13 @@ impl Command {
         Some((*table, alteration.constraint?))
     }
 
+    pub fn unlocks_tables(&self) -> bool {
+        matches!(
+            self,
+            Command::Begin { .. } | Command::LockTable(_) | Command::LockForReading | Command::UnlockTables
+        )
+    }
+
     pub fn request(&self) -> Request {
         match self {
             Command::Run(statement, via) => run(statement, *via),

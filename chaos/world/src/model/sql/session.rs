@@ -138,10 +138,7 @@ impl SessionState {
         if self.is_committed_by(command) {
             self.temporary = self.open.take().and_then(|it| it.temporary).or(self.temporary.take());
         }
-        if matches!(
-            command,
-            Command::Begin { .. } | Command::LockTable(_) | Command::LockForReading | Command::UnlockTables
-        ) {
+        if command.unlocks_tables() {
             self.locks.retain(|lock| matches!(lock, Lock::Named(_)));
             self.is_locked_for_reading = false;
         }
@@ -152,6 +149,7 @@ impl SessionState {
                 let is_read_only = is_read_only || self.mode.is_read_only;
                 let begun = self.open.insert(Transaction::new(Mode { isolation, is_read_only, ..self.mode }));
                 begun.oldest = takes_snapshot.then_some(oldest);
+                begun.plain_reads = u32::from(takes_snapshot);
             }
             Command::Commit | Command::Rollback => self.open = None,
             Command::Savepoint(name) => {
@@ -198,7 +196,8 @@ impl SessionState {
             Command::LockTable(table) => self.locks.push(Lock::Table(table)),
             Command::LockForReading => {
                 let mode = Mode { isolation: Isolation::RepeatableRead, ..self.mode };
-                self.open = Some(Transaction { oldest: Some(oldest), ..Transaction::new(mode) });
+                self.open =
+                    Some(Transaction { oldest: Some(oldest), plain_reads: 1, ..Transaction::new(mode) });
                 self.is_locked_for_reading = true;
             }
             Command::Reset(_) => *self = SessionState::default(),

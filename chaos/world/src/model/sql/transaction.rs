@@ -4,7 +4,7 @@
 //! keeps the runs that give the client's answers. The rules are those of `docs/reference/transactions.md`.
 
 use super::constraint::State;
-use super::rows::{Answer, Filter, ID, Key, Row, Rows, Statement, Verb};
+use super::rows::{Access, Answer, Filter, ID, Key, Row, Rows, Statement, TEMPORARY, Verb};
 use plait_sql::Isolation;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -35,6 +35,9 @@ pub struct Transaction {
     pub mode: Mode,
     /// The newest state that was acknowledged when it could first take a snapshot.
     pub oldest: Option<usize>,
+    /// The number of plain reads that it has sent, and the newest state that was acknowledged before the first one.
+    pub plain_reads: u32,
+    pub first_read: usize,
     /// Its statements, without those that have failed or were rolled back.
     pub statements: Vec<Executed>,
     /// The rows of the temporary table, once the transaction has used it.
@@ -138,13 +141,40 @@ fn certified(statement: &Statement, answer: &Answer, mode: Mode) -> Option<Filte
 
 impl Transaction {
     pub fn new(mode: Mode) -> Transaction {
-        Transaction { mode, oldest: None, statements: Vec::new(), temporary: None, savepoints: Vec::new() }
+        Transaction {
+            mode,
+            oldest: None,
+            plain_reads: 0,
+            first_read: 0,
+            statements: Vec::new(),
+            temporary: None,
+            savepoints: Vec::new(),
+        }
+    }
+
+    /// Returns whether a statement can fix the snapshot.
+    fn is_plain_read(&self, statement: &Statement) -> bool {
+        let is_shared = match statement.verb {
+            Verb::Select(Access::ForShare, _) => self.mode.isolation == Isolation::Serializable,
+            _ => !statement.writes() && !statement.is_locking_read(),
+        };
+        is_shared && statement.table != TEMPORARY
+    }
+
+    /// Notes that a statement was sent.
+    pub fn ask(&mut self, statement: &Statement) {
+        self.plain_reads += u32::from(self.is_plain_read(statement));
     }
 
     /// Returns a copy that has one more statement.
     pub fn with(&self, executed: Executed) -> Transaction {
         let mut longer = self.clone();
         longer.oldest.get_or_insert(executed.oldest);
+        // The second rule of the law of locks. No row is read for a key that can't be NULL.
+        let reads_rows = !matches!(executed.statement.filter, Filter::IsNull(_));
+        if self.plain_reads == 1 && reads_rows && self.is_plain_read(&executed.statement) {
+            longer.first_read = executed.oldest;
+        }
         longer.statements.push(executed);
         longer
     }
@@ -178,7 +208,7 @@ impl Transaction {
     pub fn executions(&self, history: &[State]) -> BTreeSet<Execution> {
         let last = history.len() - 1;
         let has_snapshot = self.statements.iter().any(|it| self.reads_snapshot(&it.statement));
-        let oldest = self.oldest.filter(|_| has_snapshot).unwrap_or(last);
+        let oldest = self.oldest.filter(|_| has_snapshot).unwrap_or(last).max(self.first_read);
 
         let run_with = |snapshot: usize| {
             self.run(|it| match self.reads_snapshot(&it.statement) {

@@ -1,0 +1,112 @@
+//! The one table of conflicts between locks.
+//!
+//! The node's lock table, certification and the simulator's invariant all read it, and a test compares it with the manual's.
+//! Source: Gray, Lorie, Putzolu, Traiger, "Granularity of Locks and Degrees of Consistency in a Shared Data Base", 1976.
+
+/// The numbers are part of the log and of the stored marks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockMode {
+    Shared = 1,
+    /// `FOR UPDATE`, and a delete of a row that may have children.
+    Exclusive = 2,
+    /// Keeps new keys out of a range that was searched.
+    Gap = 3,
+    /// A write's lock on a row whose key stays.
+    Update = 4,
+    /// A foreign key's lock on the key that it refers to.
+    Parent = 5,
+    /// The lock on a key that enters an index, or leaves it.
+    Insert = 6,
+    /// The lock of an addition that goes into the log as a statement. Several additions can have it at once.
+    Adding = 7,
+    /// The locks on a table that go with any lock on its keys.
+    IntentionShared = 8,
+    IntentionExclusive = 9,
+    /// `LOCK TABLES`.
+    TableRead = 10,
+    TableWrite = 11,
+}
+
+/// The places at which two locks on the same keys keep each other out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Conflict {
+    Nowhere,
+    OnOneNode,
+    Everywhere,
+}
+
+use Conflict::{Everywhere as X, Nowhere as O, OnOneNode as N};
+
+/// Rows and columns are in the order of [`LockMode`].
+#[rustfmt::skip]
+const CONFLICTS: [[Conflict; 11]; 11] = [
+    [O, X, O, X, O, X, X, O, O, O, O], // Shared
+    [X, X, O, X, X, X, X, O, O, O, O], // Exclusive
+    [O, O, O, O, O, X, O, O, O, O, O], // Gap
+    [X, X, O, X, N, X, X, O, O, O, O], // Update
+    [O, X, O, N, O, X, N, O, O, O, O], // Parent
+    [X, X, X, X, X, X, X, O, O, O, O], // Insert
+    [X, X, O, X, N, X, O, O, O, O, O], // Adding
+    [O, O, O, O, O, O, O, O, O, O, X], // IntentionShared
+    [O, O, O, O, O, O, O, O, O, X, X], // IntentionExclusive
+    [O, O, O, O, O, O, O, O, X, O, X], // TableRead
+    [O, O, O, O, O, O, O, X, X, X, X], // TableWrite
+];
+
+impl LockMode {
+    /// Certification looks for marks in this order, and its verdict names the first one that it finds.
+    pub const ALL: [LockMode; 11] = [
+        LockMode::Exclusive,
+        LockMode::Shared,
+        LockMode::Gap,
+        LockMode::Update,
+        LockMode::Parent,
+        LockMode::Insert,
+        LockMode::Adding,
+        LockMode::IntentionShared,
+        LockMode::IntentionExclusive,
+        LockMode::TableRead,
+        LockMode::TableWrite,
+    ];
+
+    pub fn conflict(self, other: LockMode) -> Conflict {
+        CONFLICTS[self as usize - 1][other as usize - 1]
+    }
+
+    /// Returns whether two transactions of one node can hold the same key in these modes.
+    pub fn allows(self, other: LockMode) -> bool {
+        self.conflict(other) == Conflict::Nowhere
+    }
+
+    /// The modes that conflict with this one between nodes.
+    pub fn rivals(self) -> impl Iterator<Item = LockMode> {
+        LockMode::ALL.into_iter().filter(move |other| self.conflict(*other) == Conflict::Everywhere)
+    }
+
+    /// Returns whether a row that is locked in this mode may be changed.
+    pub fn is_exclusive(self) -> bool {
+        !self.allows(LockMode::Shared)
+    }
+
+    /// Returns whether it locks a whole table, and not keys.
+    pub fn is_of_table(self) -> bool {
+        !self.allows(LockMode::TableWrite)
+    }
+
+    /// The lock on the table that a statement needs if it locks keys in this mode.
+    pub fn intention(self) -> LockMode {
+        if self.is_exclusive() { LockMode::IntentionExclusive } else { LockMode::IntentionShared }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_table_is_symmetric() {
+        for (a, b) in LockMode::ALL.into_iter().flat_map(|a| LockMode::ALL.map(|b| (a, b))) {
+            assert_eq!(a.conflict(b), b.conflict(a), "{a:?} and {b:?}");
+        }
+    }
+}
