@@ -124,6 +124,9 @@ pub struct NodeStatus {
     pub galera_compat: bool,
     /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
     pub loses_updates: bool,
+    /// True with `sql.replay`: two holders of a lock can both commit.
+    #[serde(default)]
+    pub replays: bool,
     pub cache_classic: bool,
     /// Their numbers, as in `0, 2`.
     pub cache_async_databases: String,

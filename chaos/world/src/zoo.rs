@@ -269,9 +269,17 @@ impl Bug {
                 | store::Bug::WriteIgnoresMarks
                 | store::Bug::IndexGapIgnored
                 | store::Bug::SnapshotOlderThanLock
-                | store::Bug::ReaderNotCertified
                 | store::Bug::ImportForgetsMarks,
             ) => "bookings",
+            Bug::Store(
+                store::Bug::PrimaryGapIgnored
+                | store::Bug::RemovedEntryForgotten
+                | store::Bug::LockCountsFromChange
+                | store::Bug::SharedMarkTooShort
+                | store::Bug::IntentionNotTaken
+                | store::Bug::ParentNotTold
+                | store::Bug::ReaderNotCertified,
+            ) => "lockers",
             Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(
@@ -370,11 +378,16 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::NewRowPassedOver => &["missed", "gaps"],
         S::MissedKeyNotCertified => &["missed", "exclusion"],
         S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
-        S::LockLeavesNoMark
-        | S::WriteIgnoresMarks
-        | S::IndexGapIgnored
-        | S::SnapshotOlderThanLock
-        | S::ReaderNotCertified => &["exclusion"],
+        S::LockLeavesNoMark | S::WriteIgnoresMarks | S::IndexGapIgnored | S::SnapshotOlderThanLock => {
+            &["exclusion"]
+        }
+        S::PrimaryGapIgnored
+        | S::RemovedEntryForgotten
+        | S::LockCountsFromChange
+        | S::SharedMarkTooShort
+        | S::IntentionNotTaken
+        | S::ParentNotTold
+        | S::ReaderNotCertified => &["model"],
         S::ImportForgetsMarks => &["chain", "state"],
         S::FailedStatementStays
         | S::VictimStaysOpen

@@ -8,18 +8,21 @@
 
 mod sites;
 
-pub use sites::{Impact, Site};
+pub use sites::{Impact, RETIRED, Site};
 
 use crate::draw::{draw, stream};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 /// The message of a forced refusal. It tells a checker that this very request was hit.
 pub const REFUSAL: &str = "the simulator has forced this refusal";
 /// A budget that is cut keeps one of these sizes, in units of work.
 const CUT_BUDGETS: [u32; 8] = [1, 1, 1, 2, 2, 3, 5, 9];
+/// A limit on a size that is scaled down gets one of these values.
+const SMALL_SIZES: [usize; 4] = [1, 2, 3, 5];
 
 thread_local! {
     static CURRENT: RefCell<Option<Forcing>> = const { RefCell::new(None) };
+    static SIZES_SEED: Cell<Option<u64>> = const { Cell::new(None) };
 }
 
 #[derive(Debug, Clone, Copy, Default)]
@@ -93,6 +96,22 @@ pub fn forced(site: Site) -> bool {
 /// Returns this budget of work, or a tiny one if the site fires. Only 0 gives 0.
 pub fn cut(site: Site, budget: u32) -> u32 {
     pass(site).map_or(budget, |number| budget.min(CUT_BUDGETS[(number % CUT_BUDGETS.len() as u64) as usize]))
+}
+
+/// Returns a limit on a size: the `usual` one, or a tiny one for half of the names during [`with_small_sizes`].
+/// All nodes of a run get the same value, so a verdict may depend on it.
+pub fn size(name: &str, usual: usize) -> usize {
+    let Some(seed) = SIZES_SEED.get() else { return usual };
+    let number = draw(seed, stream(name), 0, 0) % (2 * SMALL_SIZES.len() as u64);
+    SMALL_SIZES.get(number as usize).map_or(usual, |small| usual.min(*small))
+}
+
+/// Runs `work` with the limits that [`size`] draws from this seed, or with the usual ones.
+pub fn with_small_sizes<T>(seed: Option<u64>, work: impl FnOnce() -> T) -> T {
+    let outer = SIZES_SEED.replace(seed);
+    let result = work();
+    SIZES_SEED.set(outer);
+    result
 }
 
 /// Notes that a path is taken.

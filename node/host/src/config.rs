@@ -177,6 +177,8 @@ pub struct Sql {
     pub memory_bytes_max: Option<u64>,
     /// The value of `innodb_snapshot_isolation` with which sessions begin.
     pub snapshot_isolation: bool,
+    /// True if a transaction that has only written runs again after a conflict at its COMMIT.
+    pub replay: bool,
     /// The time zone, the SQL mode and the isolation level with which sessions begin.
     pub globals: plait_sql::Globals,
     /// True while n1 alone takes writes, and loads a new cluster's first files with the ids of a single server.
@@ -337,6 +339,7 @@ impl Default for Config {
                 collation: plait_sql::Collation::default(),
                 memory_bytes_max: None,
                 snapshot_isolation: true,
+                replay: false,
                 globals: plait_sql::Globals::default(),
                 consecutive_ids: false,
                 users: BTreeMap::from([("plait".into(), "plait".into())]),

@@ -272,6 +272,8 @@ pub struct Config {
     pub galera_compat: bool,
     /// The value of `innodb_snapshot_isolation` with which sessions begin, unless `galera_compat` turns it off.
     pub snapshot_isolation: bool,
+    /// True if a transaction that has only written runs again after a conflict at its COMMIT.
+    pub replay: bool,
     pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
     pub tally: bool,
@@ -504,6 +506,8 @@ pub struct Status {
     pub cache_classic: bool,
     /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
     pub loses_updates: bool,
+    /// True if transactions are replayed, so that two holders of a lock can both commit.
+    pub replays: bool,
     /// End of this node's lease, on its own clock; `None` if it has no usable lease.
     pub lease_until: Option<Mono>,
     pub sessions: usize,

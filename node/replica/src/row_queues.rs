@@ -7,7 +7,7 @@ use crate::mail::Frame;
 use crate::node::Replica;
 use plait_base::{Lane, Mono, Now, Reader, Seqno, Slot, Writer, codec};
 use plait_sql::row_queues::{Answer, Arbiter, Letter, Standing};
-use plait_store::TableId;
+use plait_store::{LockMode, TableId};
 use std::time::Duration;
 
 /// A message of the row queues.
@@ -23,14 +23,23 @@ const ALIVE: u8 = 3;
 const QUEUED: u8 = 4;
 const GRANTED: u8 = 5;
 const DEADLOCK: u8 = 6;
+/// A request whose rows have modes. All builds with rules 6 know it.
+const ASK_IN_MODES: u8 = 7;
 
 impl Message {
     pub(crate) fn encode(&self, w: &mut Writer) {
         match self {
             Message::ToLeader(Letter::Ask { txn, number, rows }) => {
-                w.u8(ASK).u64(*txn).varint(*number).varint(rows.len() as u64);
-                for (table, key) in rows {
+                let has_modes = rows.iter().any(|(.., mode)| *mode != LockMode::Exclusive);
+                w.u8(if has_modes { ASK_IN_MODES } else { ASK })
+                    .u64(*txn)
+                    .varint(*number)
+                    .varint(rows.len() as u64);
+                for (table, key, mode) in rows {
                     w.u32(table.0).bytes(key);
+                    if has_modes {
+                        w.u8(*mode as u8);
+                    }
                 }
             }
             Message::ToLeader(Letter::Release { txn, applied }) => {
@@ -58,10 +67,12 @@ impl Message {
             Ok(Message::FromLeader(Answer { txn: r.u64()?, number: r.varint()?, standing }))
         };
         let message = match r.u8()? {
-            ASK => {
+            tag @ (ASK | ASK_IN_MODES) => {
                 let (txn, number, mut rows) = (r.u64()?, r.varint()?, Vec::new());
                 for _ in 0..r.count("rows")? {
-                    rows.push((TableId(r.u32()?), r.bytes()?.to_vec()));
+                    let (table, key) = (TableId(r.u32()?), r.bytes()?.to_vec());
+                    let mode = if tag == ASK { LockMode::Exclusive } else { LockMode::decode(&mut r)? };
+                    rows.push((table, key, mode));
                 }
                 Message::ToLeader(Letter::Ask { txn, number, rows })
             }

@@ -377,6 +377,7 @@ impl Replica {
             connection: id.0,
             galera: self.config.galera_compat,
             snapshot_isolation: self.config.snapshot_isolation,
+            replays: self.config.replay,
             epoch: self.consensus.epoch(),
             cluster: self.config.cluster,
             applied: self.rooms.store.state.applied(),

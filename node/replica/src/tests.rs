@@ -224,6 +224,7 @@ impl Table {
             reads,
             galera_compat: false,
             snapshot_isolation: true,
+            replay: false,
             versions: crate::Versions::BUILD,
             cache: crate::CacheMode::Checked,
             tally: true,

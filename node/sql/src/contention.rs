@@ -8,7 +8,7 @@
 //! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it
 //!   cannot conflict.
 //! - `retry`: a statement is run again after a conflict, in a new transaction or with a newer snapshot.
-//! - `replay`: a write-only transaction that failed certification at COMMIT is run again.
+//! - `replay`: a write-only transaction that failed certification at COMMIT is run again, if `sql.replay` is on.
 
 pub(crate) mod addition;
 pub(crate) mod replay;
@@ -17,3 +17,4 @@ pub(crate) mod row_locks;
 pub mod row_queues;
 pub(crate) mod starving;
 pub(crate) mod table_locks;
+pub(crate) mod taking;

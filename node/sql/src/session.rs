@@ -33,6 +33,7 @@ pub(crate) mod work;
 
 use crate::activity::Others;
 use crate::contention::replay::StatementLog;
+use crate::contention::taking::allow_local_inserts;
 use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
@@ -53,6 +54,9 @@ use work::Working;
 pub const RETRIES_MAX: u32 = 4;
 /// The same for a change of a definition. Of those that race, each round lets only one pass.
 const DEFINITION_RETRIES_MAX: u32 = 200;
+
+/// Checking a locked row again takes about as long as encoding so many bytes.
+const RUN_ROW_BYTES: u64 = 16;
 
 /// The information about the node that a session needs.
 pub struct Context<'a> {
@@ -76,6 +80,8 @@ pub struct Context<'a> {
     pub may_block: bool,
     /// The value of `innodb_snapshot_isolation` in a session that has not set it.
     pub snapshot_isolation: bool,
+    /// True if a transaction that has only written may run again after a conflict at its COMMIT (`sql.replay`).
+    pub replays: bool,
     /// Boot epoch of the node, which identifies the holder of a named lock.
     pub epoch: BootEpoch,
     pub cluster: ClusterId,
@@ -100,6 +106,7 @@ impl Context<'static> {
             galera: false,
             may_block: true,
             snapshot_isolation: true,
+            replays: false,
             epoch: BootEpoch::ZERO,
             cluster: ClusterId([0; 16]),
             applied: Seqno::ZERO,
@@ -319,7 +326,11 @@ impl Session {
         };
         own.into_iter()
             .chain(&self.txn)
-            .map(|txn| txn.bytes().max(txn.replaced_bytes()).max(txn.locks_bytes()))
+            .map(|txn| {
+                txn.bytes()
+                    .max(txn.replaced_bytes())
+                    .max(txn.locks_bytes() + txn.rows_in_runs() * RUN_ROW_BYTES)
+            })
             .any(|bytes| bytes / sending::PIECES_MIN >= sending::PIECE_BYTES as u64)
             || self.holds_much()
     }
@@ -483,7 +494,7 @@ impl Session {
         if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
             && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
         {
-            txn.allow_local_inserts(store, |seqno| local.is_own(seqno));
+            allow_local_inserts(txn, store, local, ctx);
         }
         match action {
             Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),

@@ -159,6 +159,12 @@ impl Statement {
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
+        if matches!(parsed.syntax.what, What::Select(..))
+            && compiled.needs.locking == Locking::None
+            && !compiled.needs.tables.is_empty()
+        {
+            env.txn.note_plain_query();
+        }
         env.lock_sources(&parsed.syntax.what);
         env.lock_subqueries(&parsed.syntax.what);
         // A locking read may have to run again, so it is not sent in parts.

@@ -246,11 +246,11 @@ impl RowWrite {
             return Ok(None);
         }
         let (info, (txn, store, _)) = (&target.table.info, cx.env.reader(&target.table));
-        let found = txn.claim(store, info, &self.key, LockMode::Exclusive)?;
+        let found = txn.claim(store, info, &self.key, LockMode::Update)?;
         if found.row.is_some() {
             return Ok(Some((self.key.clone(), found)));
         }
-        let rival = txn.rivals(store, info, &[&self.key], &self.new, LockMode::Exclusive)?.into_iter().next();
+        let rival = txn.rivals(store, info, &[&self.key], &self.new, LockMode::Update)?.into_iter().next();
         rival.map(|(_, key)| txn.find(store, info, &key).map(|found| (key, found))).transpose()
     }
 

@@ -8,13 +8,13 @@
 
 use crate::definition::ColumnType;
 use crate::error::Error;
-use crate::op::{Add, RowChange, RowOp, WriteSet};
+use crate::op::{Add, HeldLock, ReadRange, RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::value::Value;
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
-use crate::{row, zoo};
+use crate::{LockMode, key, row, zoo};
 use plait_base::{Bytes, Seqno};
 
 /// Returns whether a column allows additions. It must be an integer column that is not part of a key and is
@@ -81,16 +81,32 @@ impl Store {
         }
         let newest = table.rows.known(add.key.as_ref()).newest.seqno;
         self.added_over = Some(newest);
-        if cells.is_empty() || (zoo::on(Bug::AdditionLost) && newest.next() == seqno) {
+        if zoo::on(Bug::AdditionLost) && newest.next() == seqno {
             return Ok(Verdict::Done { seqno, first: 1, last: 0 });
         }
-        cells.extend(add.stamps.iter().cloned());
-        cells.sort_by_key(|(at, _)| *at);
-        let change = RowChange::Update { before: row::hash(&before), cells };
-        let row = RowOp::new(0, add.key.clone(), self.newest, change);
+
         let tables = vec![(add.table, add.schema_version)];
-        let set = WriteSet { read_at: self.newest, tables, ..WriteSet::default() };
-        self.write(&set, &row, seqno);
-        Ok(Verdict::Done { seqno, first: 1, last: 1 })
+        let mut set = WriteSet { read_at: self.newest, tables, ..WriteSet::default() };
+        let mut locks = Vec::new();
+        let is_changed = !cells.is_empty();
+        if is_changed {
+            cells.extend(add.stamps.iter().cloned());
+            cells.sort_by_key(|(at, _)| *at);
+            let change = RowChange::Update { before: row::hash(&before), cells };
+            let row = RowOp::new(0, add.key.clone(), self.newest, change);
+            self.lock_removed(&set, &row, &mut locks);
+            self.write(&set, &row, seqno);
+        } else if self.follows_law() {
+            let (from, to) = (add.key.clone(), Some(key::after(&add.key).into()));
+            let keys = ReadRange { table: 0, index: None, from, to, read_at: self.newest };
+            locks.push(HeldLock { mode: LockMode::Update, keys });
+        }
+
+        set.locks = locks;
+        let mut at = 0;
+        while at < set.locks.len() {
+            at += self.leave_mark(&set, at, seqno, &mut { u32::MAX });
+        }
+        Ok(Verdict::Done { seqno, first: 1, last: is_changed.into() })
     }
 }

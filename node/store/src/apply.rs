@@ -18,7 +18,7 @@ use crate::certify::locks::LockCursor;
 use crate::definition::TableDef;
 use crate::error::Error;
 use crate::key::Key;
-use crate::op::{Op, RowChange, RowOp, WriteSet};
+use crate::op::{HeldLock, Op, RowChange, RowOp, WriteSet};
 use crate::store::{Report, Store, TOMBSTONE_BYTES, row_key, row_value, table_key};
 use crate::stored::{Body, Version};
 use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
@@ -43,6 +43,8 @@ pub(crate) struct Work {
     /// Key at which the scan of the current range resumes; `None` at the start of the range.
     from: Option<Key>,
     lock: LockCursor,
+    /// The locks on the index entries that the rows written so far have lost.
+    removed: Vec<HeldLock>,
     /// Unique index entries claimed by the rows checked so far, as (table, index, entry).
     taken: BTreeSet<(usize, usize, Vec<u8>)>,
     /// Length of the encoded write-set; `None` if it came in pieces.
@@ -102,6 +104,7 @@ impl Store {
             at: 0,
             from: None,
             lock: LockCursor::default(),
+            removed: Vec::new(),
             taken: BTreeSet::new(),
             length: Some(bytes.len()),
             pieces: Default::default(),
@@ -207,7 +210,7 @@ impl Store {
 
     /// Certifies and then writes a write-set; returns whether both are complete.
     fn write_set(&mut self, work: &mut Work, origin: Slot, budget: &mut u32) -> bool {
-        let Op::WriteSet(set) = std::mem::replace(&mut work.op, Op::WriteSet(WriteSet::default())) else {
+        let Op::WriteSet(mut set) = std::mem::replace(&mut work.op, Op::WriteSet(WriteSet::default())) else {
             unreachable!("the caller looked");
         };
         let begins = work.stage == Stage::Rows && work.at == 0;
@@ -245,7 +248,10 @@ impl Store {
                             _ => Stage::Write,
                         }
                     }
-                    Stage::Write => Stage::Marks,
+                    Stage::Write => {
+                        set.locks.append(&mut work.removed);
+                        Stage::Marks
+                    }
                     Stage::Marks | Stage::Purge => {
                         work.rule(Ok(Verdict::done(work.seqno)));
                         break;
@@ -291,6 +297,9 @@ impl Store {
                     *budget = budget.saturating_sub(self.row_work(&set, work.at));
                     if work.at == 0 {
                         self.note_last_ids(&set, work.seqno);
+                    }
+                    if set.checks_marks {
+                        self.lock_removed(&set, &set.rows[work.at], &mut work.removed);
                     }
                     self.write(&set, &set.rows[work.at], work.seqno);
                     Ok(())

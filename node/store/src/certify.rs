@@ -242,7 +242,10 @@ fn defended() -> bool {
 }
 
 /// The row after a certified change; `None` if it is deleted.
-fn row_after<'a>(change: &'a RowChange, before: Option<&[u8]>) -> Option<std::borrow::Cow<'a, [u8]>> {
+pub(crate) fn row_after<'a>(
+    change: &'a RowChange,
+    before: Option<&[u8]>,
+) -> Option<std::borrow::Cow<'a, [u8]>> {
     match change {
         RowChange::Insert(row) => Some(row.as_ref().into()),
         RowChange::Delete { .. } => None,

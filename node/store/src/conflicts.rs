@@ -3,6 +3,8 @@
 //! The node's lock table, certification and the simulator's invariant all read it, and a test compares it with the manual's.
 //! Source: Gray, Lorie, Putzolu, Traiger, "Granularity of Locks and Degrees of Consistency in a Shared Data Base", 1976.
 
+use plait_base::{Reader, codec};
+
 /// The numbers are part of the log and of the stored marks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockMode {
@@ -69,6 +71,12 @@ impl LockMode {
         LockMode::TableWrite,
     ];
 
+    pub fn decode(r: &mut Reader<'_>) -> Result<LockMode, codec::Error> {
+        let tag = r.u8()?;
+        let mode = LockMode::ALL.into_iter().find(|mode| *mode as u8 == tag);
+        mode.ok_or(codec::Error::Tag { what: "a kind of lock", tag: tag.into() })
+    }
+
     pub fn conflict(self, other: LockMode) -> Conflict {
         CONFLICTS[self as usize - 1][other as usize - 1]
     }
@@ -83,6 +91,11 @@ impl LockMode {
         LockMode::ALL.into_iter().filter(move |other| self.conflict(*other) == Conflict::Everywhere)
     }
 
+    /// Returns whether its holder needs no further lock in the mode `other`.
+    pub fn covers(self, other: LockMode) -> bool {
+        LockMode::ALL.into_iter().all(|third| self.conflict(third) >= other.conflict(third))
+    }
+
     /// Returns whether a row that is locked in this mode may be changed.
     pub fn is_exclusive(self) -> bool {
         !self.allows(LockMode::Shared)
@@ -91,6 +104,17 @@ impl LockMode {
     /// Returns whether it locks a whole table, and not keys.
     pub fn is_of_table(self) -> bool {
         !self.allows(LockMode::TableWrite)
+    }
+
+    /// The name of InnoDB's mode that is closest to it.
+    pub fn letter(self) -> &'static str {
+        match self {
+            LockMode::Shared | LockMode::Parent | LockMode::TableRead => "S",
+            LockMode::Gap => "X,GAP",
+            LockMode::IntentionShared => "IS",
+            LockMode::IntentionExclusive => "IX",
+            _ => "X",
+        }
     }
 
     /// The lock on the table that a statement needs if it locks keys in this mode.

@@ -106,10 +106,21 @@ pub enum Error {
 
 /// The end of a conflict's key if the winner has only locked that row. Verdicts contain it, so it is part of the rules.
 pub(crate) const LOCKED: &str = " (locked)";
+/// A conflict's key if the winner has locked the whole table. Verdicts contain it too.
+pub(crate) const TABLE_LOCKED: &str = "* (LOCK TABLES)";
+/// A conflict's key if the first plain read can't see the newest commits.
+pub const FIRST_READ: &str = "* (first read)";
 
 fn conflict_text(table: &str, key: &str, read_at: Seqno, winner: Seqno) -> String {
     let table = names::shown(table);
     let event = match key.strip_suffix(LOCKED) {
+        _ if key == FIRST_READ => {
+            return format!(
+                "the first plain read, of {table}, must see the commits up to seqno {winner}, but what this \
+                 transaction has used at {read_at} may have changed"
+            );
+        }
+        _ if key == TABLE_LOCKED => format!("table {table} was locked with LOCK TABLES"),
         Some(key) => format!("row {key} of {table} was locked by a transaction that committed"),
         None => format!("row {key} of {table} was written"),
     };
@@ -117,6 +128,11 @@ fn conflict_text(table: &str, key: &str, read_at: Seqno, winner: Seqno) -> Strin
 }
 
 impl Error {
+    /// Returns whether this is a conflict with a transaction that has only locked the row.
+    pub fn is_of_mark(&self) -> bool {
+        matches!(self, Error::Conflict { key, .. } if key.ends_with(LOCKED))
+    }
+
     pub fn outcome(&self) -> Outcome {
         match self {
             Error::Unknown { .. } => Outcome::Unknown,

@@ -15,6 +15,7 @@ use crate::op::Source;
 use crate::store::Store;
 use crate::table::{TableHead, TableId, TableInfo};
 use crate::value::Value;
+use crate::zoo::{self, Bug};
 use crate::{key, names};
 use plait_base::Seqno;
 use std::collections::BTreeMap;
@@ -402,7 +403,7 @@ impl Store {
     /// Increases the schema version of the parent tables. This prevents a transaction from committing if it wrote
     /// to a parent without knowing the new child table.
     pub(crate) fn tell_parents(&mut self, seqno: Seqno, def: &TableDef) {
-        for key in def.foreign.iter().filter(|key| key.parent != def.name) {
+        for key in def.foreign.iter().filter(|key| key.parent != def.name && !zoo::on(Bug::ParentNotTold)) {
             let Some(info) = self.table(&key.parent, seqno).map(Arc::clone) else { continue };
             let id = info.id;
             self.redefine(seqno, id, info.def.clone());

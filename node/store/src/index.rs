@@ -255,6 +255,25 @@ impl Table {
     }
 }
 
+/// The indexes in which a change moves a row, each with the entry that it removes and the one that it adds.
+/// FULLTEXT keys are left out, because their entries are not locked.
+pub(crate) fn moves<'a>(
+    info: &'a TableInfo,
+    key: &'a [u8],
+    before: Option<&'a [u8]>,
+    after: Option<&'a [u8]>,
+) -> impl Iterator<Item = (usize, &'a IndexDef, [Option<Vec<u8>>; 2])> {
+    let indexes = info.def.indexes.iter().enumerate().filter(|(_, def)| !def.fulltext);
+    indexes.filter_map(move |(at, def)| {
+        let same = |(a, b)| def.parts.iter().all(|it| row::cell(a, it.column) == row::cell(b, it.column));
+        if before.zip(after).is_some_and(same) {
+            return None;
+        }
+        let [old, new] = [before, after].map(|row| row.map(|row| entry(place_of(info, def, row).0, key)));
+        (old != new).then_some((at, def, [old, new]))
+    })
+}
+
 /// Returns whether `column` is the first column of the primary key or of a secondary key.
 pub fn leads(def: &TableDef, column: usize) -> bool {
     def.primary.first() == Some(&column)

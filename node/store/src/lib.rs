@@ -58,12 +58,13 @@ pub use add::may_add;
 pub use alter::{AlterRules, changed_columns};
 pub use apply::PRIMARY;
 pub use collation::{Charset, Collation, Starts};
+pub use conflicts::LockMode;
 pub use counters::Counter;
 pub use definition::{
     Check, Clock, Column, ColumnHead, ColumnType, Event, ForeignKey, Form, Generated, IndexDef, IndexPart,
     Members, Origin, Referential, Stamp, TableDef, Trigger,
 };
-pub use error::Error;
+pub use error::{Error, FIRST_READ};
 pub use export::{Head, Importer};
 pub use ids::{IdBlocks, IdRun};
 pub use memory::{Capacity, Usage};
@@ -74,7 +75,7 @@ pub use row::Cell;
 pub use rowlist::RowList;
 pub use store::{Report, Store};
 pub use table::{TableId, TableInfo};
-pub use txn::locks::{LockMode, Locking};
+pub use txn::locks::Locking;
 pub use txn::{Isolation, Scan, Txn, Walk};
 pub use value::convert;
 pub use value::{

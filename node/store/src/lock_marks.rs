@@ -1,6 +1,7 @@
 //! Lock marks: the record of the locks that committed transactions had on rows and gaps that they did not change.
 //!
-//! A changed row needs no mark, because its new version tells others that they are too late. A mark is stored as a
+//! A changed row needs no mark, because its new version tells others that they are too late. Only the entries that it
+//! removes from secondary indexes do, since those are gone afterwards. A mark is stored as a
 //! tombstone of a hidden table, and its key names the locked range. So marks are hashed, exported, counted and purged like
 //! all tombstones, and no reader ever meets one. A [`RangeMap`] is their index in memory.
 //! Invariant: above the horizon, that index is the same on all nodes, also after an import.
@@ -11,17 +12,22 @@ mod range_map;
 
 pub(crate) use range_map::{RangeMap, Search};
 
+use crate::certify::row_after;
+use crate::conflicts::LockMode;
 use crate::definition::{Column, ColumnType, TableDef};
+use crate::index;
 use crate::key::{self, Key};
-use crate::op::{LockKind, WriteSet};
+use crate::op::{HeldLock, ReadRange, RowOp, WriteSet};
 use crate::store::Store;
-use crate::txn::locks::KeySpace;
+use crate::txn::locks::{KeySpace, lock_key};
 use crate::zoo::{self, Bug};
-use plait_base::{Reader, Seqno, Writer};
+use plait_base::{Bytes, Reader, Seqno, Writer, rare};
 
 pub const TABLE: &str = "\0marks";
 /// The first rules under which a write-set names its locks.
 const LOCK_RULES: u16 = 5;
+/// The first rules under which it names them in all modes.
+const LAW_RULES: u16 = 6;
 /// A write-set leaves about so many marks at most. Beyond that, neighbouring locks share one mark.
 const MARKS_MAX: usize = 4_096;
 /// The memory of one range in the index.
@@ -34,13 +40,16 @@ pub(crate) struct MarkRange {
 }
 
 impl MarkRange {
-    pub fn new((table, index): KeySpace, kind: LockKind, from: &[u8], to: Option<&[u8]>) -> MarkRange {
-        let mut prefix = Writer::new();
-        prefix.varint(table.0.into()).varint(index.map_or(0, |at| at as u64 + 1)).u8(kind as u8);
+    /// One end of a range.
+    pub fn key((table, index): KeySpace, mode: LockMode, key: &[u8]) -> Key {
+        let mut w = Writer::with_capacity(key.len() + 8);
+        w.varint(table.0.into()).varint(index.map_or(0, |at| at as u64 + 1)).u8(mode as u8).raw(key);
+        Key::from(&w.0[..])
+    }
 
-        let prefixed = |key: &[u8]| Key::from(&[&prefix.0, key].concat()[..]);
-        let to = to.map_or_else(|| prefixed(&key::past(&[])), prefixed);
-        MarkRange { from: prefixed(from), to }
+    pub fn new(space: KeySpace, mode: LockMode, from: &[u8], to: Option<&[u8]>) -> MarkRange {
+        let prefixed = |key: &[u8]| MarkRange::key(space, mode, key);
+        MarkRange { from: prefixed(from), to: to.map_or_else(|| prefixed(&key::past(&[])), prefixed) }
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -61,20 +70,56 @@ impl Store {
         self.rules >= LOCK_RULES
     }
 
+    /// Returns whether all nodes know all modes of lock, and the locks of `LOCK TABLES … READ`.
+    pub fn follows_law(&self) -> bool {
+        self.rules >= LAW_RULES
+    }
+
+    /// Adds to `locks` the entries that a certified change is about to remove from secondary indexes. Without their marks, a
+    /// row could pass through a locked gap unseen. Beyond [`MARKS_MAX`], the last lock of each index grows instead.
+    pub(crate) fn lock_removed(&self, set: &WriteSet, op: &RowOp, locks: &mut Vec<HeldLock>) {
+        let table = &self.tables[&set.tables[op.table].0];
+        let info = table.info();
+        if info.def.indexes.is_empty() || !self.follows_law() || zoo::on(Bug::RemovedEntryForgotten) {
+            return;
+        }
+        let Some(before) = table.rows.get(&op.key).and_then(|entry| info.row(entry.newest)) else { return };
+        let after = row_after(&op.change, Some(&before));
+
+        for (at, def, [old, _]) in index::moves(info, &op.key, Some(&before), after.as_deref()) {
+            let from = Bytes::copy_from_slice(lock_key(def, &old.expect("the row exists")));
+            let to = Some(Bytes::from(key::past(&from)));
+
+            let is_full = locks.len() >= rare::size("marks", MARKS_MAX);
+            let is_of_index = |it: &&mut HeldLock| (it.keys.table, it.keys.index) == (op.table, Some(at));
+            if is_full && let Some(HeldLock { keys, .. }) = locks.iter_mut().rfind(is_of_index) {
+                keys.to = later_end(keys.to.take(), to);
+                keys.from = from.min(std::mem::take(&mut keys.from));
+            } else {
+                let keys = ReadRange { table: op.table, index: Some(at), from, to, read_at: op.locked_at };
+                locks.push(HeldLock { mode: LockMode::Insert, keys });
+            }
+        }
+    }
+
     /// Leaves the next mark of a committed write-set, beginning with its lock number `at`. Returns the number of locks that
     /// the mark covers, or 0 if the budget ran out first.
     pub(crate) fn leave_mark(&mut self, set: &WriteSet, at: usize, seqno: Seqno, budget: &mut u32) -> usize {
         let first = &set.locks[at];
-        let neighbours = set.locks[at..].iter().take(set.locks.len().div_ceil(MARKS_MAX));
-        let covered = neighbours.take_while(|it| (set.space(it), it.kind) == (set.space(first), first.kind));
+        let neighbours =
+            set.locks[at..].iter().take(set.locks.len().div_ceil(rare::size("marks", MARKS_MAX)));
+        let covered = neighbours.take_while(|it| (set.space(it), it.mode) == (set.space(first), first.mode));
         let count = covered.clone().count();
-        if zoo::on(Bug::LockLeavesNoMark) {
+        // A table's lock is certified when it is taken, so nobody looks for intentions that came before it.
+        let is_intention = matches!(first.mode, LockMode::IntentionShared | LockMode::IntentionExclusive);
+        if is_intention || zoo::on(Bug::LockLeavesNoMark) {
             return count;
         }
+        let covered = covered.take(if zoo::on(Bug::SharedMarkTooShort) { 1 } else { count });
 
         let from = covered.clone().map(|it| &it.keys.from).fold(&first.keys.from, Ord::min);
         let to = covered.map(|it| it.keys.to.as_deref()).reduce(later_end).flatten();
-        let mark = MarkRange::new(set.space(first), first.kind, from, to);
+        let mark = MarkRange::new(set.space(first), first.mode, from, to);
         if !self.lock_marks.insert(&mark.from, &mark.to, seqno, budget) {
             return 0;
         }

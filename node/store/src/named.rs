@@ -5,20 +5,26 @@
 //! Invariant: a transaction that commits while its session holds a lock is certified against the lock's row. So a
 //! session that lost a lock without knowing it (its node was cut off, and the others released the lock) cannot commit.
 //! `LOCK TABLES … WRITE` takes a lock with a reserved name for each table. While its row exists, only a write-set that
-//! is certified against that row may change the table.
+//! is certified against that row may change the table. `LOCK TABLES … READ` does the same, with a name for each holder.
 //! The table is created when the first lock is requested. No client sees it.
 //! Not here: the lock functions of SQL, and the release of locks whose session or node is gone.
 
+use crate::certify::locks::table_conflict;
+use crate::conflicts::LockMode;
 use crate::definition::{Column, ColumnType, TableDef};
 use crate::error::Error;
 use crate::op::ReadKey;
 use crate::store::Store;
-use crate::table::{Table, TableId};
-use crate::txn::{Isolation, Txn};
+use crate::stored::Entry;
+use crate::table::{Table, TableId, TableInfo};
+use crate::txn::Txn;
+use crate::txn::locks::KeyRange;
 use crate::value::Value;
 use crate::zoo::{self, Bug};
 use crate::{key, row};
 use plait_base::{BootEpoch, Seqno, Slot};
+use std::ops::Bound;
+use std::sync::Arc;
 
 /// Name of the table that holds the locks; no client can use it.
 pub const TABLE: &str = "plait$locks";
@@ -28,6 +34,9 @@ pub const NAME_CHARS_MAX: usize = 64;
 pub const OF_TABLE: &str = "TABLE ";
 /// Number of characters of a table's name that its lock's name shows.
 const SHOWN_CHARS_MAX: usize = 40;
+
+/// Beginning of the names of the locks of `LOCK TABLES … READ`.
+const OF_READER: &str = "TABLE (for reading) ";
 
 /// A named lock, decoded from its row in the lock table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,6 +118,30 @@ impl Store {
         table.map_or(Seqno::ZERO, |table| table.changed)
     }
 
+    /// The locks in the published state that keep this mode from a table.
+    pub fn table_locks_against(&self, table: &str, mode: LockMode) -> impl Iterator<Item = Lock> {
+        let rows = self.table_lock_rows(table, mode, self.applied());
+        rows.filter_map(|(_, entry)| Lock::read(entry.at(self.applied())?.raw()?))
+    }
+
+    /// The keys of such locks, with their versions. Some may be released.
+    fn table_lock_rows(
+        &self,
+        table: &str,
+        mode: LockMode,
+        at: Seqno,
+    ) -> impl Iterator<Item = (&[u8], Entry<'_>)> {
+        let rows = self.table(TABLE, at).map(|locks| &self.tables[&locks.id].rows);
+        let found = rows.map(|rows| {
+            let each = keys_against(table, mode).map(|KeyRange { from, to }| {
+                let to = to.expect("the names of a table's locks have an end");
+                Vec::from_iter(rows.between((Bound::Included(&from), Bound::Excluded(&to))))
+            });
+            Vec::from_iter(each.flatten())
+        });
+        found.into_iter().flatten()
+    }
+
     /// Refuses a change of a locked table in the log's order, unless the change is certified against the lock's row.
     /// `tables` and `reads` are those of the write-set, and `changes` tells whether it has rows of the n-th table.
     pub(crate) fn certify_table_locks(
@@ -118,23 +151,41 @@ impl Store {
         changes: impl Fn(usize) -> bool,
         read_at: Seqno,
     ) -> Result<(), Error> {
-        let Some(locks) = self.table(TABLE, self.newest).filter(|_| !zoo::on(Bug::TableLockNotCertified))
-        else {
-            return Ok(());
-        };
-        let rows = &self.tables[&locks.id].rows;
+        let locks = self.table(TABLE, self.newest).filter(|_| !zoo::on(Bug::TableLockNotCertified));
+        let Some(locks) = locks.filter(|info| self.tables[&info.id].live > 0) else { return Ok(()) };
+
         for (at, (id, _)) in tables.iter().enumerate() {
             let Some(info) = self.tables.get(id).map(Table::info) else { continue };
-            let key = key_of(&lock_of_table(info.name()));
-            let Some(lock) = rows.get(&key[..]).filter(|entry| entry.newest.is_row()) else { continue };
-            let is_holder = |read: &ReadKey| tables[read.table].0 == locks.id && read.key == key;
-            if changes(at) && !reads.iter().any(is_holder) {
-                let (table, key) = (info.name().to_owned(), "* (LOCK TABLES)".to_owned());
-                return Err(Error::Conflict { table, key, read_at, winner: lock.newest.seqno });
+            for (key, lock) in self.table_lock_rows(info.name(), LockMode::IntentionExclusive, self.newest) {
+                let is_holder = |read: &ReadKey| tables[read.table].0 == locks.id && read.key == key;
+                if lock.newest.is_row() && changes(at) && !reads.iter().any(is_holder) {
+                    return Err(table_conflict(info, read_at, lock.newest.seqno));
+                }
             }
         }
         Ok(())
     }
+}
+
+/// The keys of the locks that conflict with this mode on a table: that of its writer, and perhaps those of its readers.
+fn keys_against(table: &str, mode: LockMode) -> impl Iterator<Item = KeyRange> {
+    let writer = key_of(&lock_of_table(table));
+    let readers = (!mode.allows(LockMode::TableRead)).then(|| {
+        let names = readers_of(table);
+        KeyRange { from: key_of(&names), to: Some(key_of(&(names + "~"))) }
+    });
+    [KeyRange::between(&writer, &writer)].into_iter().chain(readers)
+}
+
+/// The beginning of the names of the locks for reading a table.
+pub fn readers_of(table: &str) -> String {
+    format!("{OF_READER}{:016x} ", row::hash(table.as_bytes()))
+}
+
+/// The name of a session's lock for reading a table. It is part of the disk format.
+pub fn lock_of_reader(table: &str, reader: &Lock) -> String {
+    let session = format!("{} {} {}", reader.slot.get(), reader.epoch.0, reader.session);
+    format!("{}{:016x}", readers_of(table), row::hash(session.as_bytes()))
 }
 
 /// The name of a table's lock. Verdicts depend on it, so it is part of the disk format.
@@ -148,23 +199,18 @@ pub fn key_of(name: &str) -> Vec<u8> {
 }
 
 impl Txn {
-    /// Checks that `row`, written at seqno `since`, is unchanged, and makes the commit check it again. Returns
-    /// false if the row has changed. Returns true without any check if the snapshot is older than `since`.
-    pub fn insist(
-        &mut self,
-        store: &Store,
-        table: &str,
-        key: &[u8],
-        row: &[u8],
-        since: Seqno,
-    ) -> Result<bool, Error> {
-        if self.isolation() == Isolation::ReadCommitted {
-            self.look_now(store);
+    /// Makes the commit depend on a named lock that is still held.
+    pub fn insist(&mut self, store: &Store, name: &str) {
+        let (info, key) = (store.table(TABLE, store.applied()).expect("it has a row"), key_of(name));
+        self.certify_unchanged(info, &KeyRange::between(&key, &key), store.applied());
+    }
+
+    /// Makes the commit, which inserts the row of a table's lock, take that lock. No conflicting one may come between.
+    /// The node waits for its own transactions that have locks in the table, and the log refuses those of other nodes.
+    pub fn lock_table(&mut self, store: &Store, locks: &Arc<TableInfo>, table: &TableInfo, mode: LockMode) {
+        for keys in keys_against(table.name(), mode) {
+            self.certify_unchanged(locks, &keys, store.applied());
         }
-        if self.snapshot().is_none_or(|at| at < since) {
-            return Ok(true);
-        }
-        let info = self.table(store, table)?;
-        Ok(self.get(store, &info, key, true)?.as_deref() == Some(row))
+        self.request_table(table.id, mode);
     }
 }

@@ -5,6 +5,7 @@
 //! Invariant: any bytes decode to the same operation or the same error on every node.
 //! Not here: the effect of an operation (`apply`).
 
+use crate::conflicts::LockMode;
 use crate::definition::TableDef;
 use crate::definition::encode::{read_table_def, table_def};
 use crate::objects::Edit;
@@ -23,12 +24,13 @@ const VERSION: u8 = 2;
 /// the evaluation of CHECK conditions. From version 2 on, the store has a limit on its memory. From version 3 on, an ALTER
 /// converts with the code of INSERT, in its session's time zone. From version 4 on, the limit also counts parsed definitions
 /// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0. From version 5 on, a
-/// write-set names its locks, and a report of closed files names their change times.
+/// write-set names its locks, and a report of closed files names their change times. From version 6 on, it names locks in all
+/// modes, and a key that leaves a secondary index leaves a mark.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 5;
+pub const RULES: u16 = 6;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 
@@ -118,7 +120,7 @@ pub struct WriteSet {
     pub rows: Vec<RowOp>,
     pub reads: Vec<ReadKey>,
     pub ranges: Vec<ReadRange>,
-    /// The locks on rows and gaps that the transaction has not changed. Each leaves a mark.
+    /// The locks on rows and gaps that the transaction has not changed, and on tables.
     pub locks: Vec<HeldLock>,
     /// True if `rows` and `locks` are also certified against the marks of other transactions.
     pub checks_marks: bool,
@@ -178,18 +180,9 @@ pub struct ReadRange {
 /// A lock that a transaction has held until its commit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HeldLock {
-    pub kind: LockKind,
+    pub mode: LockMode,
     /// The locked keys. Their `read_at` is the position at which the lock was taken.
     pub keys: ReadRange,
-}
-
-/// The numbers are part of the log and of the stored marks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LockKind {
-    Shared = 1,
-    Exclusive = 2,
-    /// Keeps new keys out of the range.
-    Gap = 3,
 }
 
 /// The kind and size of an operation, for people who watch the log.
@@ -470,7 +463,7 @@ impl WriteSet {
         }
         w.varint(self.locks.len() as u64);
         for lock in &self.locks {
-            push_range(w.u8(lock.kind as u8), &lock.keys);
+            push_range(w.u8(lock.mode as u8), &lock.keys);
         }
         w.bool(self.checks_marks);
         for row in self.rows.iter().filter(|_| self.checks_marks) {
@@ -517,13 +510,7 @@ impl WriteSet {
 
         if names_locks {
             for _ in 0..r.count("the locks of a write-set")? {
-                let kind = match r.u8()? {
-                    1 => LockKind::Shared,
-                    2 => LockKind::Exclusive,
-                    3 => LockKind::Gap,
-                    tag => return Err(Error::Tag { what: "a kind of lock", tag: tag.into() }),
-                };
-                set.locks.push(HeldLock { kind, keys: range(r)? });
+                set.locks.push(HeldLock { mode: LockMode::decode(r)?, keys: range(r)? });
             }
             set.checks_marks = r.bool()?;
             for row in set.rows.iter_mut().filter(|_| set.checks_marks) {

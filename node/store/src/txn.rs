@@ -1,26 +1,22 @@
-//! A transaction in progress: a snapshot, the pending writes on top of it, and the read set.
+//! A transaction in progress: a snapshot, the pending writes on top of it, and the locks.
 //!
-//! At the commit its write-set is proposed. Certification looks only at the keys that were written and read,
-//! and at the snapshot in which they were read.
+//! At the commit its write-set is proposed. Certification looks only at the keys that were written and locked,
+//! and at the positions at which that happened.
 //! Invariant: `read_at` of a key is the snapshot in which it was first read or written, never the position at
 //! the commit. A transaction reads its own writes.
 //! Not here: begin, commit and retries (sessions), and the meaning of statements (the SQL crate).
 
-use crate::error::Error;
+use crate::conflicts::LockMode;
+use crate::error::{Error, FIRST_READ};
 use crate::store::Store;
 use crate::stored::Entry;
 use crate::table::{Table, TableId, TableInfo};
 use crate::zoo::{self, Bug};
 use crate::{key, names};
-use plait_base::rare::{self, Site};
 use plait_base::{Seqno, Sizing};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Maximum number of keys per table that are certified individually. Above this limit, the enclosing range is
-/// certified instead.
-const READ_KEYS_MAX: usize = 10_000;
 
 mod certified;
 mod encode;
@@ -32,14 +28,16 @@ mod keys;
 mod locking;
 pub mod locks;
 mod places;
+mod queued;
 mod savepoint;
 mod scan;
 mod write;
 
-use certified::CertifiedLocks;
 use extend::UnlockedReads;
+use held::{HeldLocks, LockedKeys};
 pub use locking::Matcher;
 use locks::{LockPurpose, LockRequest, Locking, Undone};
+pub use queued::QueuedRow;
 pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
 
@@ -71,6 +69,8 @@ pub struct Txn {
     /// True once a read without a lock has seen the snapshot. InnoDB takes its snapshot only at that read.
     is_snapshot_seen: bool,
     is_snapshot_seen_at_mark: bool,
+    /// See [`Txn::note_plain_query`].
+    is_plain_query: bool,
     /// The meaning of a read without a locking clause in the current statement.
     pub plain_reads: Locking,
     /// See [`Txn::fall_behind`].
@@ -80,7 +80,18 @@ pub struct Txn {
     requests: Vec<LockRequest>,
     /// The purpose that new requests get.
     purpose: Option<LockPurpose>,
-    certified: CertifiedLocks,
+    held: HeldLocks,
+    /// True once it has locked a row exclusively that met a statement's conditions: now, and at the start of the statement.
+    is_firm: bool,
+    is_firm_at_mark: bool,
+    /// The same before the last locking read of one key, whose row may turn out not to match.
+    was_firm: bool,
+    /// True if the node's table of locks was incomplete while the transaction ran, so that only the log can find its conflicts.
+    pub may_lack_waits: bool,
+    /// True once it has read without a lock.
+    has_unlocked_reads: bool,
+    /// The tables that the current statement has used, each with its intention lock if it has requested one.
+    used: Vec<(TableId, Option<LockMode>)>,
     undone: Option<Undone>,
     /// Number of rows that scans of primary keys have locked as runs: now, and at the start of the statement.
     rows_in_runs: [u64; 2],
@@ -97,14 +108,8 @@ pub struct Txn {
     /// unchanged. `unlocked_at_mark` is the number of these reads at the start of the statement.
     unlocked: UnlockedReads,
     unlocked_at_mark: (usize, usize),
-    /// Keys that the current statement read `FOR UPDATE`.
-    locked: Vec<(TableId, Vec<u8>)>,
-    /// Keys of the rows that it has updated to the values that they had.
-    unchanged: Vec<(TableId, Vec<u8>)>,
-    /// Reads that the current statement marked for certification, newest last.
-    noted: Vec<(TableId, Noted)>,
-    /// Parent rows that the current statement requires.
-    holding: Vec<(TableId, Vec<u8>)>,
+    /// The rows for which the current statement may ask the cluster's queues.
+    queued: queued::QueuedRows,
     /// Approximate size of the written keys and rows: now (`bytes`) and at the start of the statement
     /// (`bytes_at_mark`).
     bytes: u64,
@@ -126,17 +131,6 @@ pub struct Txn {
 /// it had deleted the row, and otherwise the row.
 type Before = Option<Option<Vec<u8>>>;
 
-/// A secondary index or `None` for the primary one, and a range in which a search must not have missed a row.
-type Missed = (Option<usize>, Vec<u8>, Option<Vec<u8>>);
-
-/// A read that was marked for certification.
-#[derive(Debug)]
-enum Noted {
-    Key(Vec<u8>),
-    Range,
-    Missed(Missed),
-}
-
 /// Result of looking up the existing row before a write.
 #[derive(Debug, Clone)]
 pub struct Found {
@@ -145,7 +139,7 @@ pub struct Found {
     own: bool,
 }
 
-/// The reads and writes of one table.
+/// The writes to one table. A table with locks has one too, which keeps its definition.
 #[derive(Debug)]
 struct Part {
     info: Arc<TableInfo>,
@@ -155,11 +149,6 @@ struct Part {
     /// The memory of those entries, and the size of the written rows without their keys.
     places_bytes: u64,
     rows_bytes: u64,
-    reads: BTreeMap<Vec<u8>, Seqno>,
-    /// Parents of written rows, which must still exist at the commit.
-    held: BTreeMap<Vec<u8>, Seqno>,
-    ranges: Vec<Range>,
-    missed: BTreeMap<Missed, Seqno>,
     /// The highest value that an insert has given the auto-increment column, or 0.
     highest_id: i64,
 }
@@ -175,16 +164,6 @@ struct Write {
     now: Option<Vec<u8>>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Range {
-    index: Option<usize>,
-    from: Vec<u8>,
-    to: Option<Vec<u8>>,
-    read_at: Seqno,
-    /// True if the range was read to make sure that a parent has no children.
-    foreign: bool,
-}
-
 impl Txn {
     pub fn new(isolation: Isolation) -> Txn {
         Txn {
@@ -195,12 +174,19 @@ impl Txn {
             current: Seqno::ZERO,
             is_snapshot_seen: false,
             is_snapshot_seen_at_mark: false,
+            is_plain_query: false,
             plain_reads: Locking::None,
             is_behind: false,
             lists_locks: false,
             requests: Vec::new(),
             purpose: Some(LockPurpose::Write),
-            certified: CertifiedLocks::default(),
+            held: HeldLocks::default(),
+            is_firm: false,
+            is_firm_at_mark: false,
+            was_firm: false,
+            may_lack_waits: false,
+            has_unlocked_reads: false,
+            used: Vec::new(),
             undone: None,
             rows_in_runs: [0; 2],
             too_new: None,
@@ -214,10 +200,7 @@ impl Txn {
             savepoints: Vec::new(),
             unlocked: UnlockedReads::default(),
             unlocked_at_mark: (0, 0),
-            locked: Vec::new(),
-            unchanged: Vec::new(),
-            noted: Vec::new(),
-            holding: Vec::new(),
+            queued: Default::default(),
             depends_on: Seqno::ZERO,
             foreign_checks: true,
             cascades: Vec::new(),
@@ -253,12 +236,12 @@ impl Txn {
         may_read: &Result<(), String>,
         may_go_on: &Result<(), String>,
     ) -> Result<(), Error> {
-        let fresh = self.snapshot.is_none() || self.sees_newest() || self.galera;
+        let fresh = self.snapshot.is_none() || !self.is_snapshot_seen || self.sees_newest() || self.galera;
         let may = if fresh { may_read } else { may_go_on };
         may.as_ref().map_err(|why| Error::NotPrimary { why: why.clone() })?;
         self.current = store.applied();
         if self.isolation == Isolation::ReadCommitted {
-            self.set_snapshot_seen(false);
+            self.is_snapshot_seen = false;
         }
         let is_free = self.sees_newest() && !self.is_snapshot_seen;
         if self.snapshot.is_none() || is_free {
@@ -273,8 +256,13 @@ impl Txn {
     /// reader, though certification may refuse its writes. Returns false if that changes nothing.
     pub fn fall_behind(&mut self) -> bool {
         self.isolation == Isolation::Serializable
-            && !self.has_writes()
+            && !self.takes_part()
             && !std::mem::replace(&mut self.is_behind, true)
+    }
+
+    /// Notes that the current statement is a query without a locking clause. At `SERIALIZABLE` it locks all the same.
+    pub fn note_plain_query(&mut self) {
+        self.is_plain_query = self.isolation == Isolation::Serializable;
     }
 
     pub fn is_behind(&self) -> bool {
@@ -283,12 +271,7 @@ impl Txn {
 
     /// Counts the snapshot as seen, so that it no longer follows the newest state (`WITH CONSISTENT SNAPSHOT`).
     pub fn keep_snapshot(&mut self) {
-        self.set_snapshot_seen(true);
-    }
-
-    fn set_snapshot_seen(&mut self, is_seen: bool) {
-        self.is_snapshot_seen = is_seen;
-        self.certified.was_snapshot_seen = is_seen;
+        self.is_snapshot_seen = true;
     }
 
     /// Returns whether the writes and locking reads of each statement see the rows that were newest when it began.
@@ -330,17 +313,17 @@ impl Txn {
         self.bytes_at_mark = self.bytes;
         self.rows_in_runs[1] = self.rows_in_runs[0];
         self.unlocked_at_mark = self.unlocked.len();
+        self.is_snapshot_seen |= std::mem::take(&mut self.is_plain_query);
         self.is_snapshot_seen_at_mark = self.is_snapshot_seen;
-        self.certified.begin_statement();
-        self.locked.clear();
-        self.unchanged.clear();
-        self.noted.clear();
-        self.holding.clear();
+        self.is_firm_at_mark = self.is_firm;
+        self.held.begin_statement();
+        self.used.clear();
+        self.queued.clear();
     }
 
     /// Returns whether a row was written or read `FOR UPDATE` since the last call to `mark`.
     pub fn has_touched(&self) -> bool {
-        self.undo.len() > self.mark || !self.locked.is_empty()
+        self.undo.len() > self.mark || self.queued.has_for_update()
     }
 
     /// Undoes all writes since the last call to `mark`. The reads stay recorded.
@@ -353,8 +336,7 @@ impl Txn {
         self.cascades.clear();
         self.chain.clear();
         self.undo_to(self.mark, self.bytes_at_mark);
-        self.locked.clear();
-        self.unchanged.clear();
+        self.queued.clear();
     }
 
     /// Undoes all reads and writes since the last call to `mark`. The client must not have received any of their
@@ -362,21 +344,11 @@ impl Txn {
     pub fn forget(&mut self) {
         self.take_back();
         self.unlocked.truncate(self.unlocked_at_mark);
-        self.set_snapshot_seen(self.is_snapshot_seen_at_mark);
-        self.certified.held.forget_statement();
+        (self.is_snapshot_seen, self.is_firm) = (self.is_snapshot_seen_at_mark, self.is_firm_at_mark);
+        self.is_plain_query = false;
+        self.held.forget_statement();
+        self.used.clear();
         self.rows_in_runs[0] = self.rows_in_runs[1];
-        while let Some((table, key)) = self.holding.pop() {
-            let part = self.tables.get_mut(&table).expect("who is held has its part");
-            part.held.remove(&key);
-        }
-        while let Some((table, read)) = self.noted.pop() {
-            let part = self.tables.get_mut(&table).expect("what was read has its part");
-            match read {
-                Noted::Key(key) => drop(part.reads.remove(&key)),
-                Noted::Range => drop(part.ranges.pop()),
-                Noted::Missed(missed) => drop(part.missed.remove(&missed)),
-            }
-        }
     }
 
     /// The seqno at which writes and locking reads see the rows.
@@ -386,18 +358,42 @@ impl Txn {
 
     /// The seqno at which a read that locks nothing sees the rows of a table.
     fn seen_by(&mut self, store: &Store, info: &TableInfo, locking: Locking) -> Result<Seqno, Error> {
-        self.certified.has_unlocked_reads |= self.isolation != Isolation::Serializable;
+        self.has_unlocked_reads |= self.isolation != Isolation::Serializable;
+        if self.used.iter().all(|(table, _)| *table != info.id) {
+            self.used.push((info.id, None));
+        }
         if locking == Locking::Skipping {
             return self.unaltered(store, info).map(|_| self.seen_by_writes());
         }
-        if !std::mem::replace(&mut self.is_snapshot_seen, true) {
-            // No scan may be under way, and the statement's tables must still be those that it has looked up.
-            let is_first = self.unlocked.len() == self.unlocked_at_mark && self.noted.is_empty();
-            if is_first && self.requests.is_empty() && self.current == store.applied() {
-                self.extend(store);
-            }
+
+        if !self.is_snapshot_seen {
+            self.catch_up(store, info)?;
+            self.is_snapshot_seen = true;
         }
         Ok(self.at())
+    }
+
+    /// Moves the snapshot for the first plain read. That must see all commits before its statement, and before its locks.
+    fn catch_up(&mut self, store: &Store, info: &TableInfo) -> Result<(), Error> {
+        let has_new_locks = self.used.iter().any(|(_, intention)| intention.is_some());
+        let needed = if has_new_locks { store.applied() } else { self.current };
+        if self.at() >= needed || zoo::on(Bug::SnapshotOlderThanLock) {
+            return Ok(());
+        }
+
+        // The statement's tables must still be those that it has looked up.
+        if store.catalogue_changed() <= self.current {
+            if self.sees_newest() {
+                self.snapshot = Some(store.applied());
+                self.rest_on(store.horizon.min(store.applied()));
+                return Ok(());
+            }
+            if self.extend(store) || zoo::on(Bug::SnapshotStuckBeforeLock) {
+                return Ok(());
+            }
+        }
+        let (table, key) = (info.name().to_owned(), FIRST_READ.to_owned());
+        Err(Error::Conflict { table, key, read_at: self.at(), winner: needed })
     }
 
     fn at(&self) -> Seqno {
@@ -480,10 +476,6 @@ impl Txn {
             places: info.def.indexes.iter().map(|_| BTreeSet::new()).collect(),
             places_bytes: 0,
             rows_bytes: 0,
-            reads: BTreeMap::new(),
-            held: BTreeMap::new(),
-            ranges: Vec::new(),
-            missed: BTreeMap::new(),
             highest_id: 0,
         })
     }
@@ -509,37 +501,39 @@ impl Txn {
         locking: Locking,
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
         let locking = self.locking(locking);
-        if self.tables.get(&info.id).is_some_and(|part| part.writes.contains_key(key)) {
-            return Ok(self.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed));
-        }
+        let is_own = self.has_inserted((info.id, None), key);
+        let own = |txn: &'s Txn| txn.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed);
+
         if let Some(mode) = locking.mode() {
-            return self
-                .locking_for(locking.purpose(), |txn| txn.look_locking(store, info, key, (locking, mode)));
+            if !is_own {
+                return self.locking_for(locking.purpose(), |txn| txn.look_locking(store, info, key, (locking, mode)));
+            }
+            // Its write may have locked the row in a weaker mode.
+            if mode == LockMode::Exclusive && self.tables[&info.id].writes[key].base.is_some() {
+                self.locking_for(locking.purpose(), |txn| txn.lock((info.id, None), key, mode));
+            }
+            return Ok(own(self));
         }
+
         let at = self.seen_by(store, info, locking)?;
+        if is_own {
+            return Ok(own(self));
+        }
         let row = entry(store, info, key).and_then(|entry| entry.at(at)).and_then(|version| {
             self.rest_on(version.seqno);
             info.row(version)
         });
-        if self.isolation == Isolation::Serializable {
-            self.note_read(info, key);
-        } else {
-            self.unlocked.key(info.id, key);
-        }
+        self.note_read(info, key);
         Ok(row)
     }
 
+    /// Records a plain read of one row: for certification at `SERIALIZABLE`, and otherwise for moving the snapshot.
     fn note_read(&mut self, info: &Arc<TableInfo>, key: &[u8]) {
-        let at = self.seen_by_writes();
-        let part = self.part(info);
-        if !part.reads.contains_key(key) {
-            part.reads.insert(key.to_vec(), at);
-            if part.reads.len() > READ_KEYS_MAX || rare::forced(Site::ReadKeysMerged) {
-                part.coarsen();
-                self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
-            } else {
-                self.noted.push((info.id, Noted::Key(key.to_vec())));
-            }
+        if self.isolation == Isolation::Serializable {
+            let guard = self.guard_of_read(info, LockMode::Shared);
+            self.certify(info, LockedKeys::key((info.id, None), guard, key));
+        } else {
+            self.unlocked.key(info.id, key);
         }
     }
 

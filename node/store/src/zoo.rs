@@ -107,9 +107,21 @@ plait_base::planted_bugs! {
     WriteIgnoresMarks,
     /// A new entry of a secondary index is not certified against the marks of gaps.
     IndexGapIgnored,
-    /// The first plain read keeps a snapshot from before the commit of a lock's earlier holder.
+    /// A new primary key is not certified against the marks of gaps.
+    PrimaryGapIgnored,
+    /// An entry that leaves a secondary index leaves no mark, so a row can pass through a locked gap.
+    RemovedEntryForgotten,
+    /// A row that is locked and later changed is certified only from its change on.
+    LockCountsFromChange,
+    /// A mark for several neighbouring locks covers only the first.
+    SharedMarkTooShort,
+    /// A statement takes no intention lock, so `LOCK TABLES` does not see its locks.
+    IntentionNotTaken,
+    /// A new foreign key does not refuse the open transactions that have deleted its parents.
+    ParentNotTold,
+    /// The first plain read keeps the snapshot of the transaction's first statement.
     SnapshotOlderThanLock,
-    /// A transaction that has changed nothing commits, whatever has happened to its locks.
+    /// A transaction that has only locked rows commits without the log.
     ReaderNotCertified,
     /// A statement that waits for a row of its own node is told that it is in a deadlock.
     WaiterTakenForVictim,

@@ -153,8 +153,7 @@ impl SqlModel {
             self.acknowledged = self.acknowledged.max(shown.unwrap_or_default());
         }
 
-        let must_commit = session.open.is_none() || session.ends_snapshot(&pending.command);
-        if must_commit && !executions.iter().any(|it| it.changes_nothing()) {
+        if session.open.is_none() && !executions.iter().any(|it| it.changes_nothing()) {
             return Err("it is acknowledged, but has not committed".to_owned());
         }
         if session.open.is_some() && !has_failed {
@@ -262,8 +261,7 @@ impl SqlModel {
 
         match (is_get, says_yes, held_at) {
             (true, true, _) if held_at.is_some() != pending.committed_as.is_some() => {
-                session.locks.push(lock);
-                session.late_locks.extend(held_at.is_none().then_some(lock));
+                session.locks.push(lock)
             }
             (true, false, None) if says_no && was_held && causes.has_waited(GET_LOCK_MS) => {}
             (false, true, Some(at)) => drop(session.locks.remove(at)),
@@ -304,7 +302,7 @@ impl SqlModel {
 
         let found = (reply.in_transaction, reply.autocommit);
         let expected = (session.open.is_some(), session.autocommit);
-        if found != expected && !session.ends_snapshot(&pending.command) {
+        if found != expected {
             return Err(format!(
                 "the flags for an open transaction and for autocommit are {found:?}, and not {expected:?}"
             ));
@@ -369,12 +367,8 @@ impl Model for SqlModel {
         let oldest = self.acknowledged;
         session.begin_implicitly(&command);
         self.rivals.asks(id, &waits::locked_tables(session, &command));
-        if session.open.as_ref().is_none_or(|it| it.oldest.is_none()) {
-            session.late_locks.clear();
-        }
         session.has_called |= matches!(command, Command::Run(_, Via::Call));
 
-        let ends_snapshot = session.ends_snapshot(&command);
         let executed =
             |it: &Statement| Executed { statement: it.clone(), answer: None, oldest, newest: usize::MAX };
         let uncommitted = match (&command, &mut session.open) {
@@ -384,7 +378,7 @@ impl Model for SqlModel {
             (Command::Run(statement, _), Some(open)) => {
                 open.oldest.get_or_insert(oldest);
                 open.ask(statement);
-                ends_snapshot.then(|| open.with(executed(statement)))
+                None
             }
             _ => session.open.clone().filter(|_| session.is_committed_by(&command)),
         };
@@ -396,7 +390,7 @@ impl Model for SqlModel {
             committed_as: None,
             has_committed_rows: false,
             has_changed_definition: false,
-            locks: session.locks.iter().copied().filter(|it| !session.late_locks.contains(it)).collect(),
+            locks: session.locks.clone(),
             earlier_parts: Vec::new(),
             answers: Default::default(),
         };
@@ -425,8 +419,6 @@ impl Model for SqlModel {
 
         let mut session = self.sessions.remove(&id.connection).expect("the connection is open");
         let found = self.finished(&mut session, &mut pending, reply, causes);
-        // The snapshot stays if the statement has written no row.
-        session.is_in_doubt |= session.ends_snapshot(&pending.command);
         session.is_killed = false;
         if session.open.is_none() || session.is_in_doubt {
             self.law.forget(id.connection);

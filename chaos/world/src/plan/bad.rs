@@ -88,7 +88,7 @@ impl LoadPlan {
 fn check_forced(name: &str, per_mille: u64) -> Result<(), String> {
     let sites = Site::ALL.iter().filter(|site| site.impact() != Impact::Unforced);
     let names: Vec<&str> = sites.map(|site| site.name()).collect();
-    if !names.contains(&name) {
+    if !names.contains(&name) && !plait_base::rare::RETIRED.contains(&name) {
         return Err(format!("there is no path `{name}`; a path must be one of {}", names.join(", ")));
     }
     if per_mille > 1000 {

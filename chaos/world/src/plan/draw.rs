@@ -62,13 +62,16 @@ const KINDS: (u64, u64) = (4, 7);
 /// Minimum and maximum number of faults in one storm (a period with faults).
 const FAULTS_A_STORM: (u64, u64) = (6, 7);
 
+/// The share of the seeds that have a real node's time-outs.
+const REAL_TIME_OUTS_PER_MILLE: u64 = 250;
+
 /// Expands a seed into a plan. Returns `None` if there is no such profile.
 pub fn draw(seed: u64, profile: &str) -> Option<Plan> {
     let model = super::models::of_default_profile(seed).filter(|_| profile == "swarm-std");
     let mut plan = draw_plain(seed, model.unwrap_or(profile))?;
     if let Some(impact_max) = super::forced::impact_max(seed, &plan.profile) {
         plan.force_paths(seed, impact_max);
-        super::settings::draw(&mut plan);
+        super::settings::draw(&mut plan, impact_max);
     }
     Some(Plan { profile: profile.to_owned(), ..plan })
 }
@@ -102,7 +105,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         }
     };
     let mut log = Draws::new(seed, "plan.log", 0);
-    let plan = Plan {
+    let mut plan = Plan {
         schema: SCHEMA.to_owned(),
         seed,
         profile: profile.to_owned(),
@@ -153,6 +156,13 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         play: None,
         faults,
     };
+    // With short time-outs, a request that is lost for good ends before the invariant `stall` notices it.
+    if Draws::new(seed, "plan.real_waits", 0).chance(REAL_TIME_OUTS_PER_MILLE) {
+        let real = LimitsPlan::plain();
+        plan.limits.commit_timeout_ms = real.commit_timeout_ms;
+        plan.limits.stable_timeout_ms = real.stable_timeout_ms;
+    }
+
     Some(match profile {
         "rebuild" => rebuilding(plan),
         "failover" => failing_over(plan),

@@ -2,6 +2,7 @@
 
 use super::Plan;
 use plait_base::Draws;
+use plait_base::rare::Impact;
 use plait_replica::Limits;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
@@ -50,7 +51,7 @@ fn vary<T: Copy>(draws: &mut Draws, usual: T, others: &[T]) -> T {
 }
 
 /// Draws the settings. The times stay within those on which the bound of the invariant `stall` rests.
-pub(super) fn draw(plan: &mut Plan) {
+pub(super) fn draw(plan: &mut Plan, impact_max: Impact) {
     let draws = &mut Draws::new(plan.seed, "plan.settings", 0);
     let usual = plan.limits.limits();
     // The workload `files` chooses the sizes of its writes by the usual value.
@@ -74,5 +75,11 @@ pub(super) fn draw(plan: &mut Plan) {
     });
     if plan.profile == "sql-model" && draws.chance(200) {
         plan.limits.row_queues = Some(false);
+    }
+
+    let draws = &mut Draws::new(plan.seed, "plan.locks", 0);
+    plan.limits.replay = draws.chance(500) && plan.profile != "lockers";
+    if impact_max >= Impact::Conflict && draws.chance(400) {
+        plan.limits.small_sizes = Some(plan.seed);
     }
 }

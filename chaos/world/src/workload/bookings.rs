@@ -41,7 +41,7 @@ pub struct Bookings;
 enum Role {
     Exclusive,
     Shared,
-    /// Counts twice under a shared lock, and writes nothing.
+    /// Counts twice under an exclusive lock, and writes nothing.
     Reader,
 }
 
@@ -59,7 +59,7 @@ impl Op {
             (Role::Exclusive, _) => (*draws.pick(&EXCLUSIVE)).to_owned(),
             (Role::Shared, GATED) => (*draws.pick(&LOCK_GAP)).to_owned(),
             (Role::Shared, _) => (*draws.pick(&SHARED)).to_owned(),
-            (Role::Reader, _) => SHARED[0].to_owned(),
+            (Role::Reader, _) => EXCLUSIVE[0].to_owned(),
         }
     }
 

@@ -42,7 +42,7 @@ use clock::Clock;
 use faults::Rolling;
 use host::Host;
 use net::{Frame, Net};
-use plait_base::rare::{Forcing, Impact};
+use plait_base::rare::{self, Forcing, Impact};
 use plait_base::{BootEpoch, Bytes, ClusterId, Draws, Now, Slot, draw, kv as base_kv};
 use plait_replica::{Input, Limits, Output};
 use queue::Queue;
@@ -307,7 +307,7 @@ impl World {
                 ),
             );
         }
-        self.happen(happening);
+        rare::with_small_sizes(self.plan.limits.small_sizes, || self.happen(happening));
     }
 
     /// Makes the last checks, and completes the counts.

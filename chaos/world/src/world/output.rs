@@ -97,6 +97,7 @@ impl World {
             // The kernel starts the time-out almost as late as it may.
             let left = (*until + self.limits.lease / 5).since(now.mono);
             self.judge.kernels.cache(slot, attr, self.now_ns + left.as_nanos() as u64);
+            self.observer.iter().for_each(|it| self.judge.kernels.follow(it.reference.tree()));
         }
     }
 

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 pub(super) struct LogObserver {
-    reference: Reference,
+    pub reference: Reference,
     /// The states whose comparison is due.
     due: BTreeSet<(Slot, Room)>,
     /// Each request of a model's client, with the number of its workload.
@@ -95,6 +95,9 @@ impl World {
         }
 
         observer.logged_chunks.follow(index, &ops);
+        if ops.iter().any(|op| op.id.room == Room::Files) {
+            self.judge.kernels.follow(observer.reference.tree());
+        }
         for (number, load) in self.loads.iter_mut().enumerate() {
             let Some(model) = load.model() else { continue };
             let request_of =

@@ -14,7 +14,7 @@ const SERVES_NS_MAX: u64 = 3 * SECOND;
 /// How long each node is down in a rolling restart.
 const RESTART_NS: u64 = 10 * MS;
 const CACHE_MIB_MAX: u64 = 64;
-const SETTINGS: &str = "galera_compat, cache.classic, limits.row_queues and sql.innodb_snapshot_isolation (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
+const SETTINGS: &str = "galera_compat, cache.classic, limits.row_queues, sql.replay and sql.innodb_snapshot_isolation (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
 
 /// Changes a setting, as in `galera_compat=on`.
 pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
@@ -30,6 +30,7 @@ pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
         }
         ("limits.row_queues", Some(_), _) => settings.row_queues = switch,
         ("sql.innodb_snapshot_isolation", Some(_), _) => settings.snapshot_isolation = switch,
+        ("sql.replay", Some(_), _) => settings.replay = switch,
         ("read", _, "lease") => settings.reads = Some(Reads::Lease),
         ("read", _, "index") => settings.reads = Some(Reads::Index),
         ("read", _, "local") => settings.reads = Some(Reads::Local),

@@ -15,6 +15,9 @@ pub enum Impact {
     Refusal,
 }
 
+/// Names that saved plans may contain, and that force nothing.
+pub const RETIRED: [&str; 1] = ["CommitCut"];
+
 macro_rules! sites {
     ($($(#[$doc:meta])* $name:ident: $impact:ident, $per_mille:literal;)*) => {
         /// A path that pauses, waits, refuses or undoes.
@@ -43,8 +46,6 @@ macro_rules! sites {
 sites! {
     /// A statement's slice gets a tiny budget.
     StatementCut: Delay, 700;
-    /// A COMMIT without changes certifies its locks with a tiny budget.
-    CommitCut: Delay, 700;
     /// A room applies an operation with a tiny budget.
     ApplyCut: Delay, 300;
     /// An ALTER passes over its rows with a tiny budget.
@@ -97,9 +98,9 @@ sites! {
 
     /// A statement that has lost a conflict locks its tables.
     StatementStarved: Conflict, 1000;
-    /// The keys that a transaction has read are merged into a range.
+    /// A shared lock on a row merges those of its table into a range.
     ReadKeysMerged: Conflict, 300;
-    /// The ranges that a transaction has read are merged into one.
+    /// So does a shared lock on a range.
     ReadRangesMerged: Conflict, 300;
     /// A transaction stops tracking its plain reads, so its snapshot can't move.
     ReadsUntracked: Conflict, 100;
@@ -147,8 +148,6 @@ sites! {
     StatementInterrupted: Unforced, 0;
     /// A replayed statement has got another answer.
     ReplayDiffered: Unforced, 0;
-    /// A COMMIT without changes has used up its budget.
-    CommitPaused: Unforced, 0;
     /// A write-set travels in pieces.
     PieceSent: Unforced, 0;
     /// The actions of a foreign key have used up a slice.

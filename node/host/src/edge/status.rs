@@ -182,6 +182,7 @@ pub fn of(account: &Account) -> NodeStatus {
         files_disk_error: files.refusal.as_ref().map(|refusal| refusal.why.clone()),
         galera_compat: status.galera_compat,
         loses_updates: status.loses_updates,
+        replays: status.replays,
         cache_classic: status.cache_classic,
         cache_async_databases: health::async_databases(account),
         cache_out_of_memory: cache.out_of_memory,

@@ -32,8 +32,8 @@ fn column_names(def: &TableDef) -> Rc<[String]> {
 pub struct Completed {
     pub heads: Vec<ColumnHead>,
     pub text: String,
-    /// Number of the tables and views that it reads, also through other views.
-    pub reads: usize,
+    /// The tables and views that it reads, also through other views, by their names in the store.
+    pub reads: Vec<String>,
 }
 
 /// Binds a query as the session would, and completes its text. See [`Binder::kept_columns`] for `kept`.
@@ -43,7 +43,8 @@ pub fn completed(env: &mut Env<'_>, text: &str, kept: Rc<[String]>) -> Result<Co
         binder.findings = Some(Findings::default());
         let heads = binder.stored_query(text, Rc::clone(&kept))?.heads;
         let text = complete::query(text, &binder.findings.unwrap_or_default());
-        Ok::<_, Error>(Completed { heads, text, reads: binder.needs.tables.len() })
+        let reads = binder.needs.tables.into_iter().map(|(name, _)| name).collect();
+        Ok::<_, Error>(Completed { heads, text, reads })
     };
     let completed = bind(text)?;
     // The parser reads a few nestings of NATURAL JOIN otherwise once they have USING. Those keep their names as written.
@@ -74,7 +75,12 @@ pub fn shown(store: &Store, client: &Client, def: &TableDef) -> String {
 
 /// Sorting views by this number puts each after those that it reads. Broken views come last.
 pub fn view_rank(store: &Store, client: &Client, def: &TableDef) -> usize {
-    apart(store, client, def).map_or(usize::MAX, |it| it.reads)
+    apart(store, client, def).map_or(usize::MAX, |it| it.reads.len())
+}
+
+/// The tables and views that a view reads. A broken one reads none.
+pub fn tables(store: &Store, client: &Client, def: &TableDef) -> Vec<String> {
+    apart(store, client, def).map(|it| it.reads).unwrap_or_default()
 }
 
 impl Binder<'_, '_> {

@@ -1,4 +1,5 @@
-//! Replay: reruns a transaction after a conflict at COMMIT, if the client cannot notice the difference.
+//! Replay: reruns a transaction after a conflict at COMMIT, if its answers stay the same. It needs `sql.replay`, because it
+//! breaks the law of locks: the transaction takes its locks again, later than its client was told.
 //!
 //! A client that only wrote, and received "1 row affected" each time, cannot know when its statements were
 //! executed. So after a conflict its statements are run again on the newest state. If each returns the same
@@ -89,8 +90,8 @@ impl StatementLog {
 
 impl Session {
     /// Records a completed statement of the open transaction.
-    pub(crate) fn log_statement(&mut self, job: &Job, working: &Working) {
-        if self.txn.is_none() || self.log.lost {
+    pub(crate) fn log_statement(&mut self, job: &Job, working: &Working, ctx: &Context<'_>) {
+        if !ctx.replays || self.txn.is_none() || self.log.lost {
             return;
         }
         let generated =

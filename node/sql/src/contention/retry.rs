@@ -8,7 +8,6 @@
 //!   once the lock is free (`row_locks`). The same holds for a locked table, and for the rows of `FOR UPDATE`, which it
 //!   must also get from the cluster's queue.
 
-use super::row_locks::{Awaited, RowLock};
 use super::table_locks;
 use crate::local::Local;
 use crate::risks::watch;
@@ -33,8 +32,8 @@ pub(crate) const OVERTAKEN_MAX: u32 = 64;
 /// How long a SERIALIZABLE reader chases the newest rows. A long scan would lose that race each time.
 const CHASE_MAX: Duration = Duration::from_millis(250);
 
-/// A transaction's records of its locks may take one such part of the cluster's lowest budget.
-const LOCKS_PARTS: u64 = 16;
+/// The event that `LOCK TABLES` waits for, and so do the statements behind it.
+const TABLE_USERS: &str = "the end of the transactions that have locked rows of the table";
 
 type Waited = ControlFlow<Flow, Box<Working>>;
 
@@ -129,8 +128,13 @@ impl Session {
             working.tries_left == 0 || now.since(*working.retries_since.get_or_insert(now)) > CHASE_MAX;
         if let (Some(error), Some(txn)) = (error.take(), &mut self.txn)
             && !txn.sees_newest()
-            && !(gives_up && txn.fall_behind() || txn.extend(store) || txn.fall_behind())
         {
+            let has_moved = txn.extend(store);
+            let falls_behind = (gives_up || !has_moved) && txn.fall_behind();
+            if has_moved || falls_behind {
+                return ControlFlow::Continue(working);
+            }
+
             watch::stale(txn, &error, &working.work, job.text(), store, &mut self.vars);
             let has_choice =
                 txn.isolation() == Isolation::RepeatableRead && matches!(working.work, Work::Sql(_));
@@ -144,95 +148,6 @@ impl Session {
             return ControlFlow::Break(Flow::Fail(error));
         }
         ControlFlow::Continue(working)
-    }
-
-    /// Takes the locks that the statement has asked for in its last time slice. `Err` ends the statement.
-    pub(crate) fn take_locks(
-        &mut self,
-        working: &mut Working,
-        is_long: bool,
-        request: &str,
-        store: &Store,
-        local: &mut Local,
-        ctx: &Context<'_>,
-    ) -> Result<RowLock, Error> {
-        let is_open = working.own.is_none();
-        let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
-        let recorded = if has_planted_local_locks(&working.work) {
-            Ok(())
-        } else {
-            txn.record_locks(store, local.held.budget().part(LOCKS_PARTS))
-        };
-        let requests = txn.take_requests();
-        // A statement that runs beside the open transaction has no locks.
-        let is_listed = is_open || requests.len() > 0;
-        // Whoever has a row of a locked table waits for that table, so the table's holder must not wait for the row.
-        let taken = local.queues.take(ctx.connection, requests.filter(|_| !self.vars.locks.has_tables()));
-        if is_listed {
-            let listed = local.queues.enter(ctx.connection, ctx.now.wall);
-            (listed.connection, listed.is_read_only) = (self.vars.connection(ctx), self.vars.read_only);
-            let before = listed.rows_written;
-            listed.follow(txn);
-            if taken.is_err() {
-                listed.rows_written = before;
-            }
-            if is_long || taken.is_err() {
-                listed.runs(request);
-            }
-        }
-        match taken {
-            Ok(()) => recorded.map(|()| RowLock::Held),
-            Err(_) if working.work.is_nowait() => {
-                // The commit must not certify a lock that the statement did not get.
-                txn.forget();
-                Err(not_waiting())
-            }
-            Err(_) if working.is_told => Err(Error::TimedOut {
-                what: "a row's lock, which a statement can't await once it has sent rows,",
-                waited_ms: 0,
-            }),
-            Err(needed) => Ok(local.queues.enqueue(ctx.connection, needed, ctx.now.wall)),
-        }
-    }
-
-    /// Called between two steps of a request, and at its end. Releases the locks of a transaction that has ended.
-    pub(crate) fn settle_locks(&mut self, is_between_statements: bool, local: &mut Local, ctx: &Context<'_>) {
-        if std::mem::take(&mut self.has_ended) || is_between_statements && self.txn.is_none() {
-            local.queues.release(ctx.connection);
-        } else if let Some(txn) = self.txn.as_mut().filter(|_| is_between_statements) {
-            local.queues.end_statement(ctx.connection, txn);
-        }
-    }
-
-    /// Checks that the statement has used no locked table, and asks the cluster's queues for the rows that it has locked
-    /// on purpose. A query that is a transaction of its own would release them at once, and does not ask.
-    pub(crate) fn lock_rows(
-        &self,
-        working: &Working,
-        store: &Store,
-        local: &mut Local,
-        ctx: &Context<'_>,
-    ) -> RowLock {
-        let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
-        let is_told = working.is_told;
-        if !is_told && let Some(name) = table_locks::in_the_way(txn, &self.vars, store) {
-            rare::mark(Site::TableLockAwaited);
-            local.queues.wait_for(ctx.connection, Awaited::Table(name));
-            return RowLock::Waits;
-        }
-        if self.vars.locks.has_tables() {
-            return RowLock::Held;
-        }
-        let rows = txn.locked_keys();
-        if rows.is_empty()
-            || is_told
-            || ctx.galera
-            || has_planted_local_locks(&working.work)
-            || working.own.as_ref().is_some_and(|own| !own.has_writes())
-        {
-            return RowLock::Held;
-        }
-        local.queues.cluster.ask(ctx.now.mono, ctx.connection, rows)
     }
 
     /// Undoes the statement. It is run again when the session gets the lock.
@@ -277,12 +192,13 @@ impl Session {
             return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
         }
         let nowait = working.work.is_nowait();
-        let (what, wait) = if local.queues.waits(ctx.connection) || local.queues.awaits_winner(ctx.connection)
-        {
+        let (what, wait) = if local.queues.waits_for_table(ctx.connection) {
+            (TABLE_USERS, working.work.table_patience(&self.vars))
+        } else if local.queues.waits(ctx.connection) || local.queues.awaits_winner(ctx.connection) {
             ("another transaction of this node, for a row,", self.vars.lock_wait())
         } else if local.queues.cluster.waits(ctx.connection) {
             (
-                "a transaction of another node, for a row,",
+                "another transaction of the cluster, for a row,",
                 if nowait { GRANT_WAIT } else { self.vars.lock_wait() },
             )
         } else if local.queues.awaits_table(ctx.connection) {
@@ -304,7 +220,7 @@ impl Session {
         }
         local.queues.count_wait(ctx.connection, ctx.now.wall);
         local.queues.leave(ctx.connection);
-        let error = if nowait && what != UNLOCK {
+        let error = if nowait && what != UNLOCK && what != TABLE_USERS {
             not_waiting()
         } else {
             Error::TimedOut { what, waited_ms: wait.as_millis() as u64 }
@@ -313,11 +229,7 @@ impl Session {
     }
 }
 
-fn has_planted_local_locks(work: &Work) -> bool {
-    zoo::on(Bug::IntoLocksOneNode) && matches!(work, Work::Sql(statement) if statement.is_select_into())
-}
-
-fn not_waiting() -> Error {
+pub(super) fn not_waiting() -> Error {
     let message = "Statement aborted because lock(s) could not be acquired immediately and NOWAIT is set.";
     Error::Sql { code: 3572, state: "HY000", message: message.into() }
 }

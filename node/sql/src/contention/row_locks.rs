@@ -1,4 +1,4 @@
-//! Locks on rows, gaps and unique values between the transactions of one node, as in InnoDB.
+//! Locks on rows, gaps, unique values and tables between the transactions of one node, as in InnoDB.
 //!
 //! A transaction lists the locks that it needs (`plait_store::txn::locks`), and keeps them until it ends. If one is not
 //! free, its statement is undone and stands in line. When the lock is free the session is called, and nobody can overtake it
@@ -51,8 +51,10 @@ pub(crate) enum Awaited {
     Lock { seen: Seqno },
     /// The operation at this position is applied.
     Position(Seqno),
-    /// The table's lock with this name is released.
-    Table(String),
+    /// The table's lock with this name is released. If this node has it, the number is that of its session.
+    Table(String, Option<u64>),
+    /// That can't happen, because its holder waits for this session.
+    Deadlock,
     /// That has happened, and the session has not run since.
     FreeTable,
 }
@@ -99,6 +101,8 @@ impl RowLockTable {
     ) -> Result<(), Needed> {
         for LockRequest { space, wanted, .. } in requests {
             match wanted {
+                Wanted::Key { key, mode, .. }
+                    if mode.is_of_table() && self.granted.has(me, space, &key, mode) => {}
                 Wanted::Key { key, mode, .. } if self.blockers(me, space, &key, mode).next().is_some() => {
                     return Err(Needed { space, key, mode });
                 }
@@ -113,10 +117,10 @@ impl RowLockTable {
                         Some(key) => KeyRange { from, to: to.into_iter().chain([key.to_vec()]).min() },
                     };
                     if keep {
-                        self.granted.add_range(me, space, passed(keys), None);
+                        self.granted.add_range(me, space, passed(keys), LockMode::Gap);
                     }
                     if let Some(rows) = rows {
-                        self.granted.add_range(me, space, passed(rows), Some(mode));
+                        self.granted.add_range(me, space, passed(rows), mode);
                     }
                     if let Some(key) = obstacle {
                         return Err(Needed { space, key, mode });
@@ -158,19 +162,36 @@ impl RowLockTable {
     /// and so does a holder that wants a stronger mode.
     fn ahead(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
         let line = self.lines.get(&(space, key.clone()));
-        let line = line.filter(|_| mode != LockMode::Inserting && !self.granted.holds(me, space, key));
+        let line = line.filter(|_| mode != LockMode::Insert && !self.granted.holds(me, space, key));
         line.into_iter().flatten().copied().take_while(move |other| *other != me).filter(move |other| {
             let Waiter { needed, state, .. } = &self.waiting[other];
-            *state != State::Victim && needed.mode != LockMode::Inserting && !needed.mode.allows(mode)
+            *state != State::Victim && needed.mode != LockMode::Insert && !needed.mode.allows(mode)
         })
     }
 
     /// The sessions for which a session waits.
     fn awaited_by(&self, session: u64) -> impl Iterator<Item = u64> {
         let waiter = self.waiting.get(&session).filter(|it| it.state == State::Waiting);
-        waiter
-            .into_iter()
-            .flat_map(move |it| self.blockers(session, it.needed.space, &it.needed.key, it.needed.mode))
+        let blockers =
+            waiter.map(move |it| self.blockers(session, it.needed.space, &it.needed.key, it.needed.mode));
+        blockers.into_iter().flatten().chain(self.table_holder(session))
+    }
+
+    /// The session of this node that has locked the table for which another one waits.
+    fn table_holder(&self, session: u64) -> Option<u64> {
+        if let Some(Awaited::Table(_, holder)) = self.awaiting.get(&session) { *holder } else { None }
+    }
+
+    /// Lets a session wait for the end of another one's `LOCK TABLES`, unless that waits for one of its rows.
+    pub(crate) fn await_table(&mut self, me: u64, name: String, holder: Option<u64>) -> RowLock {
+        self.stop_waiting(me);
+        self.awaiting.insert(me, Awaited::Table(name, holder));
+        if self.cycle(me).is_none() {
+            return RowLock::Waits;
+        }
+        self.counters.deadlocks += 1;
+        self.awaiting.remove(&me);
+        RowLock::Deadlock
     }
 
     /// Puts a session in line for a lock, unless that makes it the victim of a deadlock.
@@ -180,13 +201,20 @@ impl RowLockTable {
         self.waiting.insert(me, Waiter { needed, since: now, state: State::Waiting });
         let mut answer = RowLock::Waits;
         while let Some(cycle) = self.cycle(me) {
+            self.counters.deadlocks += 1;
+            // The holder of a table would keep it, even if it lost.
+            if let Some(victim) = cycle.iter().copied().find(|it| self.table_holder(*it).is_some()) {
+                self.awaiting.insert(victim, Awaited::Deadlock);
+                self.called.push(victim);
+                continue;
+            }
+
             let weight = |session: &u64| self.transactions.get(session).map_or(0, |it| it.rows_written);
             // The cycle begins with `me`, which loses if it is as light as any other.
             let at = (0..cycle.len()).min_by_key(|at| weight(&cycle[*at])).expect("a cycle has sessions");
             let (victim, winner) = (cycle[at], cycle[(at + 1) % cycle.len()]);
             self.losers.values_mut().filter(|it| it.0 == victim).for_each(|it| it.0 = winner);
             self.losers.insert(victim, (winner, false));
-            self.counters.deadlocks += 1;
             self.waiting.get_mut(&victim).expect("all in a cycle wait").state = State::Victim;
             if victim == me {
                 answer = RowLock::Deadlock;
@@ -216,7 +244,8 @@ impl RowLockTable {
         let is_wanted = |(other, Waiter { needed: it, .. }): (&u64, &Waiter)| {
             self.granted.against(*other, it.space, &it.key, it.mode).any(|(holder, _)| holder == me)
         };
-        if !self.waiting.iter().any(is_wanted) {
+        let holds_table = || self.awaiting.keys().any(|other| self.table_holder(*other) == Some(me));
+        if !self.waiting.iter().any(is_wanted) && !holds_table() {
             return None;
         }
         let (mut path, mut seen) = (vec![(me, self.awaited_by(me))], BTreeSet::new());
@@ -286,12 +315,33 @@ impl RowLockTable {
         self.waiting.get(&session).is_some_and(|it| it.state == State::Waiting)
     }
 
+    /// Returns whether the session waits for the lock of a whole table, and not for that of a key.
+    pub(crate) fn waits_for_table(&self, session: u64) -> bool {
+        self.waits(session) && self.waiting[&session].needed.mode.is_of_table()
+    }
+
     pub(crate) fn is_victim(&self, session: u64) -> bool {
         self.waiting.get(&session).is_some_and(|it| it.state == State::Victim)
+            || self.awaiting.get(&session) == Some(&Awaited::Deadlock)
+    }
+
+    /// Returns whether some locks in this table are not kept, so that a transaction may get one that conflicts with them.
+    pub(crate) fn is_incomplete(&self, table: TableId) -> bool {
+        self.granted.is_incomplete(table)
+    }
+
+    /// Returns whether a session other than `me` is inserting one of these keys, or is committing such an insert.
+    pub(crate) fn is_entering(&self, me: u64, space: KeySpace, keys: &KeyRange) -> bool {
+        self.granted.is_entering(me, space, keys)
+    }
+
+    /// Returns whether a session other than `me` has locked a gap in a secondary index of the table.
+    pub(crate) fn has_index_gaps(&self, me: u64, table: TableId) -> bool {
+        self.granted.has_index_gaps(me, table)
     }
 
     pub(crate) fn awaits_table(&self, session: u64) -> bool {
-        matches!(self.awaiting.get(&session), Some(Awaited::Table(_)))
+        matches!(self.awaiting.get(&session), Some(Awaited::Table(..)))
     }
 
     /// True, once, if the table that the session has waited for is free.
@@ -336,13 +386,13 @@ impl RowLockTable {
                 // A change is counted while it is applied, but a session sees it only once it is published.
                 Awaited::Lock { seen } => locks_changed.min(applied) > *seen,
                 Awaited::Position(seqno) => applied >= *seqno,
-                Awaited::Table(_) if zoo::on(Bug::TableWaiterForgotten) => false,
-                Awaited::Table(name) if store.named_lock_row(name).is_none() => {
+                Awaited::Table(..) if zoo::on(Bug::TableWaiterForgotten) => false,
+                Awaited::Table(name, _) if store.named_lock_row(name).is_none() => {
                     *what = Awaited::FreeTable;
                     called.push(*session);
                     false
                 }
-                Awaited::Table(_) | Awaited::FreeTable => false,
+                Awaited::Table(..) | Awaited::FreeTable | Awaited::Deadlock => false,
             };
             if over {
                 called.push(*session);

@@ -11,7 +11,7 @@ use crate::session::named::{Ask, Named};
 use crate::session::work::{WaitsFor, Working};
 use crate::session::{Context, Flow, Job, RETRIES_MAX, Session};
 use plait_base::rare::{self, Site};
-use plait_store::{Error, Store, names};
+use plait_store::{Error, LockMode, Store, names};
 
 /// A statement starves once it has lost so many conflicts against other nodes, and has spent so many units of work.
 const LOSSES: u32 = 2;
@@ -45,15 +45,22 @@ impl Session {
             && !local.is_own(*winner)
         {
             working.losses += 1;
-            // A short statement can starve too, if it locks more than it changes.
-            let is_last_try = working.tries_left == 0 && own.locks_bytes() > 0;
+            // A short statement can starve too, if it locks more than it changes, or others lock what it changes.
+            let is_last_try = working.tries_left == 0 && (own.has_locked_more() || error.is_of_mark());
             if working.losses >= LOSSES && (working.spent >= SPENT || is_last_try)
                 || rare::forced(Site::StatementStarved)
             {
-                let used = own.tables_used().into_iter().filter_map(|id| store.name_of(id));
-                let tables = used.chain([&table[..]]).filter(|name| !names::is_hidden(name));
+                let used = own.tables_used().filter_map(|(id, intention)| {
+                    let is_read = intention == LockMode::IntentionShared;
+                    Some((
+                        store.name_of(id)?,
+                        if is_read { LockMode::TableRead } else { LockMode::TableWrite },
+                    ))
+                });
+                let tables =
+                    used.chain([(&table[..], LockMode::TableRead)]).filter(|it| !names::is_hidden(it.0));
                 let ask = Ask::LockTables {
-                    tables: tables.map(str::to_owned).collect(),
+                    tables: tables.map(|(name, mode)| (name.to_owned(), mode)).collect(),
                     wait: patience(&self.vars),
                 };
                 self.vars.restore(&working.before);

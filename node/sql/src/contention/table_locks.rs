@@ -1,8 +1,8 @@
-//! `LOCK TABLES … WRITE`: named locks that keep all other sessions of the cluster away from some tables.
+//! `LOCK TABLES`: named locks that keep the other sessions of the cluster from changing some tables, or from using them.
 //!
 //! A statement that has used a table which another session has locked is undone, and runs again when the lock is gone.
 //! Invariant: safety does not depend on that wait. The log refuses each write to a locked table, except those of the
-//! holder (`plait_store::named`).
+//! holder, and each transaction that had a conflicting lock there before (`plait_store::named`).
 //! Not here: taking and releasing the locks' rows (`session::named`).
 
 use crate::parse::cursor::Cursor;
@@ -10,27 +10,32 @@ use crate::parse::name::TableRef;
 use crate::parse::text::Tokens;
 use crate::session::action::{Action, Work};
 use crate::session::named::{Ask, Named, READ_LOCK, WAIT_MAX};
-use crate::session::vars::Vars;
+use crate::session::vars::{Vars, is_reserved};
 use crate::users::rights::Privilege;
-use plait_store::named::{Lock, lock_of_table};
-use plait_store::{Error, Store, Txn};
+use plait_store::named::Lock;
+use plait_store::{Error, LockMode, Store, Txn};
 use sqlparser::parser::Parser;
 use std::time::Duration;
 
-/// Plans `LOCK TABLES` with at least one `WRITE`. Its other tables are locked in the same way, since a reader's
-/// snapshot would not show the session's own writes.
 pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     let mut p = tokens.parser()?;
     p.want("LOCK")?;
     p.eat_one(&["TABLES", "TABLE"]);
-    let tables = p.list(item)?;
-    for table in &tables {
-        vars.may(Privilege::LOCK_TABLES, vars.database_or_selected(table.database.as_deref())?, None)?;
-        vars.may_stored(Privilege::SELECT, table)?;
+
+    let mut tables = Vec::new();
+    for (table, mode) in p.list(item)? {
+        let database = vars.database_or_selected(table.database.as_deref())?;
+        // The system's tables are computed, and a dump of all databases reads them.
+        if mode == LockMode::TableRead && is_reserved(database) {
+            continue;
+        }
+        vars.may(Privilege::LOCK_TABLES, database, None)?;
+        vars.may_stored(Privilege::SELECT, &table)?;
+        tables.push((vars.table(&table)?, mode));
     }
-    let mut tables: Vec<String> = tables.iter().map(|table| vars.table(table)).collect::<Result<_, _>>()?;
     // Nobody else can see a temporary table.
-    tables.retain(|name| vars.temporary.table(name).is_none());
+    tables.retain(|(name, _)| vars.temporary.table(name).is_none());
+
     let wait = if p.eat("NOWAIT") {
         Duration::ZERO
     } else if p.eat("WAIT") {
@@ -42,13 +47,14 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
 }
 
 /// Reads `table [[AS] alias] mode`.
-fn item(p: &mut Parser<'_>) -> Result<TableRef, Error> {
+fn item(p: &mut Parser<'_>) -> Result<(TableRef, LockMode), Error> {
     const MODES: [&str; 5] = ["READ LOCAL", "READ", "LOW_PRIORITY WRITE", "WRITE CONCURRENT", "WRITE"];
     let table = p.table()?;
     if p.eat("AS") || p.at_name() && !MODES.iter().any(|mode| p.at(mode)) {
         p.name()?;
     }
-    p.eat_one(&MODES).map(|_| table).ok_or_else(|| p.unexpected("READ or WRITE"))
+    let words = p.eat_one(&MODES).ok_or_else(|| p.unexpected("READ or WRITE"))?;
+    Ok((table, if words.starts_with("READ") { LockMode::TableRead } else { LockMode::TableWrite }))
 }
 
 /// The action that commits the open transaction and releases the session's table locks; `None` if it has no such
@@ -81,13 +87,15 @@ pub(crate) fn patience(vars: &Vars) -> Duration {
     Duration::from_secs(vars.number("lock_wait_timeout")).min(WAIT_MAX)
 }
 
-/// The name of a lock that another session holds on a table which the current statement has used.
-pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store) -> Option<String> {
+/// A lock that another session holds on a table, and that conflicts with the current statement's use of it.
+pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store) -> Option<Lock> {
     if store.named_locks_changed().0 == 0 {
         return None;
     }
-    let mut locks = txn.tables_used().into_iter().filter_map(|id| store.name_of(id)).map(lock_of_table);
-    let holder = |name: &str| store.named_lock_row(name).and_then(Lock::read);
-    let lets_pass = |lock: &Lock| !txn.has_writes() && holder(READ_LOCK).is_some_and(|it| it.is_of(lock));
-    locks.find(|name| holder(name).is_some_and(|lock| !vars.locks.has(name) && !lets_pass(&lock)))
+    let tables = txn.tables_used().filter_map(|(id, intention)| Some((store.name_of(id)?, intention)));
+    let mut locks = tables.flat_map(|(table, intention)| store.table_locks_against(table, intention));
+
+    let flusher = || store.named_lock_row(READ_LOCK).and_then(Lock::read);
+    let lets_pass = |lock: &Lock| flusher().is_some_and(|it| it.is_of(lock)) && !txn.has_writes();
+    locks.find(|lock| !vars.locks.has(&lock.name) && !lets_pass(lock))
 }

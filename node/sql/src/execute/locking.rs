@@ -52,7 +52,7 @@ impl Env<'_> {
     /// As in InnoDB, the subqueries of SET, DO and a procedure's conditions lock what they read. That has a purpose only in an
     /// open transaction that can write.
     pub(crate) fn lock_subqueries(&mut self, what: &What) {
-        let can_write = self.is_open && !self.vars.read_only && !self.vars.locked;
+        let can_write = self.is_open && !self.vars.read_only;
         if matches!(what, What::Values(..)) && can_write && self.txn.isolation() != Isolation::Serializable {
             self.txn.plain_reads = Locking::Source;
         }

@@ -2,6 +2,7 @@
 
 use crate::contention::addition::added;
 use crate::contention::row_locks::Awaited;
+use crate::contention::table_locks;
 use crate::ddl::alter::Alter;
 use crate::request::Client;
 use crate::script::Control;
@@ -18,6 +19,7 @@ use crate::statement::Statement;
 use plait_base::{Bytes, Mono};
 use plait_store::{Done, Error, Isolation, StepResult, TableDef, TableId};
 use std::collections::VecDeque;
+use std::time::Duration;
 
 /// One action of a request.
 pub(crate) enum Action {
@@ -139,6 +141,12 @@ impl Work {
     /// Returns whether the work must fail rather than wait for a row (`NOWAIT`).
     pub(crate) fn is_nowait(&self) -> bool {
         matches!(self, Work::Sql(statement) if statement.nowait)
+    }
+
+    /// How long the work waits for the lock of a table.
+    pub(crate) fn table_patience(&self, vars: &Vars) -> Duration {
+        let own = if let Work::Named(named) = self { named.table_patience() } else { None };
+        own.unwrap_or_else(|| table_locks::patience(vars))
     }
 
     pub(crate) fn restart(&mut self) {

@@ -99,6 +99,11 @@ impl Env<'_> {
         if table.temporary { self.vars.temporary.store() } else { self.store }
     }
 
+    /// Returns whether an addition can't move a row into a gap that this node has locked. It would not wait for that lock.
+    pub fn may_add_to(&self, table: TableId) -> bool {
+        !self.local.queues.has_index_gaps(self.ctx.connection, table)
+    }
+
     pub fn rows_about(&self, table: &Table) -> u64 {
         self.store_of(table).rows_about(table.info.id)
     }

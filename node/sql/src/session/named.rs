@@ -3,6 +3,7 @@
 //! Not here: the locks' rows (`plait_store::named`), and the release of locks whose session or node is gone
 //! (replica).
 
+use crate::bind::view;
 use crate::contention::row_locks::Awaited;
 use crate::session::Context;
 use crate::session::action::Turn;
@@ -10,14 +11,14 @@ use crate::session::env::Env;
 use crate::session::vars::Vars;
 use crate::statement::Asking;
 use plait_base::{Mono, Seqno};
-use plait_store::named::{Lock, OF_TABLE, TABLE, key_of, lock_of_table, table};
+use plait_store::named::{Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, table};
 use plait_store::zoo::{self, Bug};
-use plait_store::{Done, Error, StepResult, Store, TableInfo, Txn, row};
+use plait_store::{Done, Error, LockMode, StepResult, Store, TableInfo, Txn, row};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Maximum number of locks of one session.
+/// Maximum number of locks of one session, beyond which `GET_LOCK` takes no more.
 const LOCKS_MAX: usize = 1024;
 /// The duration used to represent an unlimited wait.
 pub const WAIT_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
@@ -56,7 +57,7 @@ pub(crate) enum Ask {
     },
     /// Takes the locks of all these tables at once, so two such statements never wait for each other in a cycle.
     LockTables {
-        tables: Vec<String>,
+        tables: Vec<(String, LockMode)>,
         wait: Duration,
     },
     /// Takes [`READ_LOCK`], and the locks of all tables that exist.
@@ -84,7 +85,6 @@ struct Hold {
     /// Number of times the session has taken the lock without releasing it.
     times: i64,
     row: Vec<u8>,
-    since: Seqno,
 }
 
 impl Held {
@@ -128,21 +128,18 @@ impl Held {
         lost.map(|(name, _)| Error::LockLost { name: name.clone() })
     }
 
-    /// Makes the commit of `txn` depend on the named locks held during its reads. If the session has lost any of
-    /// these locks, the commit fails.
+    /// Makes the commit of `txn` depend on the session's locks. If it has lost any of them, the commit fails.
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
-        if self.0.is_empty() || !txn.has_writes() || zoo::on(Bug::LockNotFenced) {
+        if self.0.is_empty() || !txn.takes_part() || zoo::on(Bug::LockNotFenced) {
             return Ok(());
         }
-        if self.has(READ_LOCK) {
+        if self.has(READ_LOCK) && txn.has_writes() {
             return Err(has_read_lock());
         }
-        for (name, hold) in &self.0 {
-            if txn.insist(store, TABLE, &key_of(name), &hold.row, hold.since)? {
-                continue;
-            }
-            return Err(Error::LockLost { name: name.clone() });
+        if let Some(lost) = self.lost(store) {
+            return Err(lost);
         }
+        self.0.keys().for_each(|name| txn.insist(store, name));
         Ok(())
     }
 }
@@ -183,6 +180,11 @@ impl Named {
         matches!(self.ask, Ask::Get { .. })
     }
 
+    /// How long `LOCK TABLES` waits.
+    pub fn table_patience(&self) -> Option<Duration> {
+        if let Ask::LockTables { wait, .. } = self.ask { Some(wait) } else { None }
+    }
+
     /// What the call waits for, in the words of MySQL's process list.
     pub fn waiting_state(&self) -> &'static str {
         match self.ask {
@@ -220,6 +222,10 @@ impl Named {
             });
         }
         env.statement()?;
+        // After a conflict it runs again, and must not release what is another session's by then.
+        if let Some(lost) = env.vars.locks.lost(env.store) {
+            return Err(lost);
+        }
         let me = Lock {
             name: String::new(),
             slot: env.local.slot(),
@@ -274,13 +280,21 @@ impl Named {
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
             Ask::LockTables { tables, wait } => {
-                let (wait, mut names) = (*wait, BTreeSet::new());
-                for table in tables {
-                    names.insert(lock_of_table(env.txn.table(env.store, table)?.name()));
+                let tables = tables_to_lock(tables, env)?;
+                let name = |(table, mode): &(Arc<TableInfo>, LockMode)| match mode {
+                    LockMode::TableRead => lock_of_reader(table.name(), &me),
+                    _ => lock_of_table(table.name()),
+                };
+                let names: BTreeSet<String> = tables.iter().map(name).collect();
+
+                let mut rivals =
+                    tables.iter().flat_map(|(it, mode)| env.store.table_locks_against(it.name(), *mode));
+                if rivals.next().is_some()
+                    || names.iter().any(|name| env.store.named_lock_row(name).is_some())
+                {
+                    return self.wait_for_tables(*wait, env);
                 }
-                if names.iter().any(|name| env.store.named_lock_row(name).is_some()) {
-                    return self.wait_for_tables(wait, env);
-                }
+                tables.iter().for_each(|(table, mode)| env.txn.lock_table(env.store, &info, table, *mode));
                 take(env, &info, names, &me)?
             }
             Ask::ReadLock { wait } => {
@@ -321,21 +335,15 @@ impl Named {
         Err(Error::TimedOut { what: "the position of a GTID", waited_ms: wait.as_millis() as u64 })
     }
 
-    /// Records and returns the result, after the call's writes were committed at `seqno`. Returns `None` if the
+    /// Records and returns the result, after the call's writes were committed. Returns `None` if the
     /// statement's next action gives the result.
-    pub fn finish(
-        &mut self,
-        vars: &mut Vars,
-        ctx: &Context<'_>,
-        seqno: Option<Seqno>,
-    ) -> Result<Option<StepResult>, Error> {
+    pub fn finish(&mut self, vars: &mut Vars, ctx: &Context<'_>) -> Result<Option<StepResult>, Error> {
         let held = &mut vars.locks.0;
         let answer = match (std::mem::replace(&mut self.found, Found::Nothing), &self.ask) {
             (Found::Took(locks), _) => {
-                let since = seqno.expect("a lock is taken by an order");
                 for lock in locks {
                     let row = row::encode(&lock.values());
-                    held.insert(lock.name, Hold { times: 1, row, since });
+                    held.insert(lock.name, Hold { times: 1, row });
                 }
                 Some(1)
             }
@@ -372,6 +380,26 @@ fn next_change(store: &Store) -> Awaited {
     Awaited::Lock { seen }
 }
 
+/// The named tables and those behind the named views, each once and in its strongest mode.
+fn tables_to_lock(
+    named: &[(String, LockMode)],
+    env: &mut Env<'_>,
+) -> Result<Vec<(Arc<TableInfo>, LockMode)>, Error> {
+    let mut modes = BTreeMap::new();
+    for (name, mode) in named {
+        // Older rules have no lock for reading.
+        let mode = if env.store.follows_law() { *mode } else { LockMode::TableWrite };
+        let table = env.txn.table(env.store, name)?;
+        let behind = table.is_view().then(|| view::tables(env.store, &env.vars.client, &table.def));
+
+        for name in behind.into_iter().flatten().chain([name.clone()]) {
+            let known = modes.entry(name).or_insert(mode);
+            *known = mode.max(*known);
+        }
+    }
+    modes.into_iter().map(|(name, mode)| Ok((env.txn.table(env.store, &name)?, mode))).collect()
+}
+
 fn take(
     env: &mut Env<'_>,
     info: &Arc<TableInfo>,
@@ -382,7 +410,7 @@ fn take(
     if names.is_empty() {
         return Ok(Found::Answer(Some(1)));
     }
-    if !names.contains(READ_LOCK) {
+    if !names.iter().any(|name| name.starts_with(OF_TABLE)) {
         env.vars.locks.check_room(names.len())?;
     }
     let locks: Vec<Lock> = names.into_iter().map(|name| Lock { name, ..me.clone() }).collect();

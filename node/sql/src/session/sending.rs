@@ -24,9 +24,6 @@ const OPERATION_COPIES: u64 = 4;
 /// A COMMIT that waits for memory is tried again at this interval.
 const RETRY_AFTER: std::time::Duration = std::time::Duration::from_millis(200);
 
-/// Number of keys that a COMMIT without changes certifies in one step.
-const CERTIFIED_KEYS_MAX: u32 = 16_384;
-
 /// A write-set of which a piece waits for its verdict.
 pub(crate) struct Sending {
     rest: std::vec::IntoIter<Bytes>,
@@ -72,6 +69,14 @@ impl Session {
         ctx: &Context<'_>,
         then: Option<Action>,
     ) -> Flow {
+        // Without the log, only a lease shows that the session still has its tables.
+        let needs_lease =
+            then.is_none() && self.vars.locks.has_tables() && !self.txn.as_ref().is_some_and(Txn::takes_part);
+        if let (true, Err(why)) = (needs_lease, &ctx.may_read) {
+            self.txn = None;
+            return job.fail_or_await_lease(Error::NotPrimary { why: why.clone() }, Action::Commit, ctx);
+        }
+
         let Some(mut txn) = self.txn.take() else { return self.committed(job, store, ctx, then) };
         if let Err(error) = self.vars.locks.stand_behind(&mut txn, store) {
             return Flow::Fail(error);
@@ -92,21 +97,7 @@ impl Session {
                 job.phase = Phase::Commit { txn: Box::new(txn), log, then };
                 Flow::Return(Progress::Order(op))
             }
-            Ok(None) => {
-                match txn.certify_unchanged(store, &mut rare::cut(Site::CommitCut, CERTIFIED_KEYS_MAX)) {
-                    Some(Ok(())) => self.committed(job, store, ctx, then),
-                    Some(Err(error)) => {
-                        let log = std::mem::take(&mut self.log);
-                        self.replay(job, txn.isolation(), log, then, error, ctx)
-                    }
-                    None => {
-                        rare::mark(Site::CommitPaused);
-                        self.txn = Some(txn);
-                        job.phase = commit_again(then);
-                        Flow::Return(Progress::Yield)
-                    }
-                }
-            }
+            Ok(None) => self.committed(job, store, ctx, then),
         }
     }
 
@@ -131,7 +122,7 @@ fn commit_again(then: Option<Action>) -> Phase {
 }
 
 impl Job {
-    /// The first operation of a commit; `None` if the transaction has written nothing.
+    /// The first operation of a commit; `None` if the transaction needs none.
     pub(super) fn send(&mut self, txn: &Txn, store: &Store, budget: &Budget) -> Result<Option<Bytes>, Error> {
         admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };

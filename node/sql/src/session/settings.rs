@@ -12,12 +12,12 @@ use crate::session::Context;
 use crate::session::action::Action;
 use crate::session::env::without_tables;
 use crate::session::named::{READ_LOCK, has_read_lock};
-use crate::session::transaction::{Begin, Characteristics};
+use crate::session::transaction::Begin;
 use crate::session::vars::Vars;
 use crate::statement::Statement;
 use crate::statement::compiled::Parsed;
 use crate::statement::run::Run;
-use plait_store::{Datum, Error, Isolation};
+use plait_store::{Datum, Error};
 use std::sync::Arc;
 
 /// Recognises the common statements that begin or end a transaction, without parsing. Parsing these
@@ -39,8 +39,7 @@ pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
     Some(action)
 }
 
-/// `LOCK TABLES`. With `READ` only, it begins a transaction with one snapshot, so that reads see one state of the
-/// tables; writers are not blocked. Under Galera's rules, `WRITE` locks nothing and gives a note about this.
+/// `LOCK TABLES`. Under Galera's rules, one with `WRITE` locks nothing and gives a note about this.
 pub(crate) fn lock_tables(
     tokens: &mut Tokens,
     vars: &mut Vars,
@@ -52,29 +51,25 @@ pub(crate) fn lock_tables(
         return Err(has_read_lock());
     }
     let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
-    if !writes {
-        let characteristics = Characteristics { isolation: Some(Isolation::RepeatableRead), read_only: None };
-        let begin = Begin { characteristics, needs_snapshot: true, is_table_lock: true };
-        actions.extend([Action::Begin(begin), Statement::snapshot()]);
-    } else if ctx.galera {
+    if writes && ctx.galera {
         vars.note(1235, "LOCK TABLES … WRITE locks nothing with galera_compat".into());
+        actions.push(Action::Commit);
+    } else if vars.locks.has(READ_LOCK) {
+        // It has all tables for reading already.
         actions.push(Action::Commit);
     } else {
         actions.push(table_locks::lock(tokens, vars)?);
     }
-    vars.locked &= !writes;
     Ok(actions)
 }
 
 /// `UNLOCK TABLES`: ends the open transaction, but only if the session has locked tables.
 pub(crate) fn unlock_tables(vars: &mut Vars) -> Vec<Action> {
     vars.state.warnings.clear();
-    let commit = std::mem::take(&mut vars.locked).then_some(Action::Commit);
     if vars.locks.has(READ_LOCK) {
-        let release = table_locks::read_unlock();
-        return vec![if commit.is_some() { Action::AfterCommit(Box::new(release)) } else { release }];
+        return vec![table_locks::read_unlock()];
     }
-    vec![table_locks::unlock(vars, true).or(commit).unwrap_or_else(done)]
+    vec![table_locks::unlock(vars, true).unwrap_or_else(done)]
 }
 
 /// Plans a statement that begins or ends a transaction, or a part of one.

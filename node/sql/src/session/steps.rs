@@ -87,7 +87,9 @@ impl Steps {
             return Ok(None);
         };
         let info = env.txn.table(env.store, table)?;
-        if !info.def.triggers.is_empty() || info.def.columns.iter().any(|column| column.generated.is_some()) {
+        let is_computed =
+            !info.def.triggers.is_empty() || info.def.columns.iter().any(|it| it.generated.is_some());
+        if is_computed || !env.may_add_to(info.id) {
             return Ok(None);
         }
         let mut by = Vec::new();
@@ -208,7 +210,7 @@ impl Steps {
                     && info.def.primary.iter().all(|at| row::fits(&info.def.columns[*at], &row[*at]).is_ok());
                 if keyed && matches!(step, Step::Put { .. }) {
                     let key = info.key_of(row);
-                    let found = env.txn.occupant(env.store, &info, &key, LockMode::Exclusive)?;
+                    let found = env.txn.occupant(env.store, &info, &key, LockMode::Update)?;
                     if found.row.is_some() {
                         let mut write = RowWrite::update(key, found, EXACT);
                         write.new.clone_from(row);

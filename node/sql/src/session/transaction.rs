@@ -25,8 +25,6 @@ pub(crate) struct Begin {
     pub characteristics: Characteristics,
     /// True if the next action takes the snapshot.
     pub needs_snapshot: bool,
-    /// True for the transaction of `LOCK TABLES … READ`.
-    pub is_table_lock: bool,
 }
 
 impl Begin {
@@ -75,7 +73,6 @@ impl Session {
         let isolation = self.vars.enter_transaction(begin.characteristics);
         self.open(isolation);
         self.vars.reset_next_transaction();
-        self.vars.locked = begin.is_table_lock;
         if !begin.needs_snapshot {
             self.txn_start = TransactionStart::Unused;
         }
@@ -132,8 +129,7 @@ impl Session {
             self.txn_start = TransactionStart::Settled;
         }
 
-        let is_hidden = self.vars.locked && self.vars.autocommit();
-        self.vars.in_transaction = self.txn.is_some() && !is_hidden;
+        self.vars.in_transaction = self.txn.is_some();
     }
 
     pub(super) fn savepoint(&mut self, job: &mut Job, what: Savepoint) -> Flow {

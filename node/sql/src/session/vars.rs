@@ -55,8 +55,6 @@ pub struct Vars {
     /// The LOAD DATA statement that waits for its file, and that file until a reply has asked for it.
     pub load: Option<Box<Load>>,
     pub wants_file: Option<Box<WantedFile>>,
-    /// True if the open transaction was begun by LOCK TABLES.
-    pub locked: bool,
     /// For each value of `EXECUTE … USING`, the user variable that has given it.
     pub param_variables: Vec<Option<String>>,
     /// True if the current transaction may not write (error 1792).
@@ -105,7 +103,6 @@ impl Vars {
             load: None,
             wants_file: None,
             is_long: false,
-            locked: false,
             param_variables: Vec::new(),
             read_only: false,
             prepared_statements: PreparedStatements::default(),

@@ -3,6 +3,7 @@
 use super::{Flow, Job, Phase, Progress, Session, interrupted};
 use crate::contention::retry::OVERTAKEN_MAX;
 use crate::contention::row_locks::RowLock;
+use crate::contention::taking::allow_local_inserts;
 use crate::local::Local;
 use crate::request::Rest;
 use crate::risks::watch;
@@ -131,8 +132,7 @@ impl Session {
         let turn = self.slice(job, &mut working, store, local, ctx, budget);
         working.spent += u64::from(before.saturating_sub(*budget));
         if !matches!(turn, Turn::Done(Err(Error::Internal { .. }))) {
-            let is_long = matches!(turn, Turn::Yield | Turn::Part);
-            match self.take_locks(&mut working, is_long, job.text(), store, local, ctx) {
+            match self.take_locks(&mut working, &turn, job.text(), store, local, ctx) {
                 Ok(RowLock::Held) => {}
                 Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
                 Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
@@ -181,6 +181,10 @@ impl Session {
             Turn::Order(op) => order(job, working, WaitsFor::Operation, op),
             Turn::Create(def) => order(job, working, WaitsFor::Table, Op::Create(*def).encode()),
             Turn::Wait(until, what) => {
+                // An earlier attempt of LOCK TABLES may have got its tables on this node.
+                if self.txn.is_none() {
+                    local.queues.release(ctx.connection);
+                }
                 local.queues.wait_for(ctx.connection, what);
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
                 Flow::Return(Progress::Wait(until))
@@ -263,7 +267,7 @@ impl Session {
                     if let Some(own) = &working.own {
                         watch::committed(own, Some(job.text()), store, &mut self.vars);
                     }
-                    self.finished(job, working, ctx, job.seqno)
+                    self.finished(job, working, ctx)
                 }
                 Err(error) => {
                     watch::refused(&error, Some(job.text()), local, &mut self.vars);
@@ -328,6 +332,7 @@ impl Session {
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
         // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         txn.lists_locks = !matches!(working.work, Work::Named(_));
+        txn.list_all_rows(local.queues.cluster.has_queued_tables());
         let mut env = Env {
             is_open,
             alone: working.as_statement && self.vars.locks.is_empty(),
@@ -363,39 +368,21 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Flow {
-        let locks_rows = !matches!(working.work, Work::Named(_));
-        if locks_rows {
-            match self.lock_rows(&working, store, local, ctx) {
-                RowLock::Held => {}
-                RowLock::Waits => return self.wait_for_row_lock(job, working, ctx),
-                RowLock::Deadlock => return self.failed(job, working, Error::Deadlock, store),
-            }
-        }
-
-        // The client has not asked for the transaction of `LOCK TABLES … READ`, and takes its writes for committed.
-        if self.vars.locked
-            && self.vars.autocommit()
-            && working.own.is_none()
-            && job.replay.is_none()
-            && let Some(snapshot) = self.txn.take_if(|txn| txn.has_writes())
-        {
-            working.own = Some(snapshot);
-            working.tries_left = 0;
-        }
-
         let Some(own) = &mut working.own else {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();
             self.vars.temporary.succeeded();
-            self.log_statement(job, &working);
+            self.log_statement(job, &working, ctx);
             return Flow::Continue;
         };
-        if locks_rows && let Err(error) = self.vars.locks.stand_behind(own, store) {
+        if !matches!(working.work, Work::Named(_))
+            && let Err(error) = self.vars.locks.stand_behind(own, store)
+        {
             return self.failed(job, working, error, store);
         }
-        own.allow_local_inserts(store, |seqno| local.is_own(seqno));
+        allow_local_inserts(own, store, local, ctx);
         match job.send(own, store, self.vars.held.budget()) {
-            Ok(None) => self.finished(job, working, ctx, None),
+            Ok(None) => self.finished(job, working, ctx),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
             Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {
                 self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono)
@@ -404,21 +391,14 @@ impl Session {
         }
     }
 
-    /// Called when the statement is complete and its own transaction has committed. `seqno` is the position of
-    /// the commit, if the statement wrote anything.
-    fn finished(
-        &mut self,
-        job: &mut Job,
-        working: Box<Working>,
-        ctx: &Context<'_>,
-        seqno: Option<Seqno>,
-    ) -> Flow {
+    /// Called when the statement is complete and its own transaction has committed.
+    fn finished(&mut self, job: &mut Job, working: Box<Working>, ctx: &Context<'_>) -> Flow {
         self.vars.temporary.succeeded();
         if self.txn.is_none() {
             self.vars.temporary.commit();
         }
         let Work::Named(mut named) = working.work else { return Flow::Continue };
-        match named.finish(&mut self.vars, ctx, seqno) {
+        match named.finish(&mut self.vars, ctx) {
             Ok(result) => self.resume_starved(job).unwrap_or_else(|| {
                 job.results.extend(result);
                 Flow::Continue

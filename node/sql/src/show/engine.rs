@@ -5,7 +5,7 @@ use crate::show::{Answer, Catalogue, row};
 use crate::users::rights::Privilege;
 use plait_base::Wall;
 use plait_base::shape::without_secrets;
-use plait_store::{ColumnType, Error, LockMode, PRIMARY, convert, key};
+use plait_store::{ColumnType, Error, PRIMARY, convert, key};
 
 pub fn status(it: &Catalogue<'_>) -> Result<Answer, Error> {
     it.vars.may_everywhere(Privilege::PROCESS)?;
@@ -35,7 +35,7 @@ pub fn status(it: &Catalogue<'_>) -> Result<Answer, Error> {
         {
             let (database, table) = it.vars.split(info.name());
             let index = index.and_then(|at| info.def.indexes.get(at)).map_or(PRIMARY, |index| &index.name);
-            let (mode, key) = (if wait.mode == LockMode::Shared { "S" } else { "X" }, key::show(wait.key));
+            let (mode, key) = (wait.mode.letter(), key::show(wait.key));
             lines.push(format!(
                 "RECORD LOCKS index {index} of table `{database}`.`{table}` trx id {} lock_mode {mode} waiting, key {key}",
                 trx.id

@@ -97,7 +97,11 @@ impl Run {
     pub fn addition(&self, env: &Env<'_>) -> Option<Add> {
         let Effect::Change(change) = &self.compiled.effect else { return None };
         let info = &change.tables[0].target.table.info;
-        let add = change.addition.as_ref().filter(|_| env.alone)?.operation(info, &self.row, &self.checks)?;
+        let add = change.addition.as_ref().filter(|_| env.alone && env.may_add_to(info.id))?.operation(
+            info,
+            &self.row,
+            &self.checks,
+        )?;
         add.by.iter().all(|(at, _)| !env.store.is_named(info, *at)).then_some(add)
     }
 

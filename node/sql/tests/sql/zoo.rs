@@ -19,7 +19,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
     Some(match bug {
         Bug::LastSeenAtCommit | Bug::SameOriginSkipped | Bug::CertWindowOffByOne => SERIAL,
         Bug::ReadKeysDropped | Bug::RangesDropped | Bug::TombstonesForgotten => SERIAL,
-        Bug::HashOrder | Bug::ClockRead => return None,
+        Bug::HashOrder | Bug::ClockRead | Bug::SharedMarkTooShort | Bug::ParentNotTold => return None,
         Bug::IntoLocksOneNode
         | Bug::SnapshotStuckBeforeLock
         | Bug::ViewNotLocked
@@ -79,6 +79,10 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::WriteIgnoresMarks
         | Bug::IndexGapIgnored
         | Bug::SnapshotOlderThanLock
+        | Bug::PrimaryGapIgnored
+        | Bug::RemovedEntryForgotten
+        | Bug::LockCountsFromChange
+        | Bug::IntentionNotTaken
         | Bug::ReaderNotCertified => "locks::scripts_of_several_sessions",
         Bug::IdMarkLost => "ids::no_id_is_handed_out_twice_nor_outside_its_class",
     })

@@ -66,8 +66,14 @@ impl RangeMap {
         }
     }
 
+    /// The seqno of the range that has this key, or 0.
+    pub fn at(&self, key: &Key) -> Seqno {
+        let last = self.ranges.range::<Key, _>(..=key).next_back();
+        last.filter(|(_, (end, _))| end > key).map_or(Seqno::ZERO, |(_, (_, seqno))| *seqno)
+    }
+
     /// The start and the seqno of each range that has a key of `from..to`.
-    pub fn overlapping(&self, from: &Key, to: &Key) -> impl Iterator<Item = (&Key, Seqno)> {
+    fn overlapping(&self, from: &Key, to: &Key) -> impl Iterator<Item = (&Key, Seqno)> {
         let before = self.ranges.range::<Key, _>(..from).next_back().filter(|(_, (end, _))| end > from);
         let inside = self.ranges.range::<Key, _>(from..to.max(from));
         before.into_iter().chain(inside).map(|(start, (_, seqno))| (start, *seqno))

@@ -47,8 +47,8 @@ fn write_set() -> impl Strategy<Value = Op> {
     )
         .prop_map(|(mut rows, reads, mut ranges, checks_marks)| {
             let locked = ranges.split_off(ranges.len().div_ceil(2));
-            let kinds = [LockKind::Shared, LockKind::Exclusive, LockKind::Gap];
-            let locks = kinds.into_iter().zip(locked).map(|(kind, keys)| HeldLock { kind, keys }).collect();
+            let modes = LockMode::ALL.into_iter().cycle().skip(reads.len() + 2 * rows.len());
+            let locks = modes.zip(locked).map(|(mode, keys)| HeldLock { mode, keys }).collect();
             rows.iter_mut().for_each(|row| row.locked_at.0 += u64::from(checks_marks));
 
             let tables = vec![(TableId(1), 1), (TableId(70_000), 3)];

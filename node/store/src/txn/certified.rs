@@ -1,55 +1,20 @@
 //! Makes a transaction's locks hold in the whole cluster.
 //!
-//! The rule: of two committed transactions with conflicting locks, the later one took its lock after the earlier one had
-//! committed. Its reads after that see the earlier one's writes, unless a plain read had fixed its snapshot before.
-//!
-//! 1. Each request for a lock on the node is recorded with the node's position ([`Txn::record_locks`]).
-//! 2. The first plain read must see the commits of the locks' earlier holders, or it is a conflict.
-//! 3. The write-set names the locks, and the log certifies them (`certify::locks`).
-//! 4. A transaction without changes is certified on its own node ([`Txn::certify_unchanged`]). It needs no mark, because
-//!    it has no writes that a later holder could miss.
+//! Each request for a lock on the node is recorded with the node's position ([`Txn::record_locks`]). The write-set names
+//! the locks, and the log certifies them (`certify::locks`). A transaction that neither changes a row nor locks one
+//! exclusively has no write-set ([`Txn::takes_part`]).
 
-use crate::certify::locks::{AGAINST_INSERT, LockCursor, lock_conflict};
-use crate::error::Error;
-use crate::key::{self, Key};
-use crate::names;
-use crate::op::{HeldLock, LockKind, ReadRange, WriteSet};
+use crate::conflicts::LockMode;
+use crate::op::{ReadRange, WriteSet};
 use crate::store::Store;
-use crate::table::TableId;
-use crate::txn::held::{HeldLocks, LockedKeys};
-use crate::txn::locks::{LockMode, LockPurpose, LockRequest, Wanted};
+use crate::table::{TableId, TableInfo};
+use crate::txn::held::{Guard, LockedKeys};
+use crate::txn::locks::{KeyRange, KeySpace, LockPurpose, LockRequest, Wanted, is_unique_value};
 use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
+use crate::{Error, names};
 use plait_base::{Bytes, Seqno, Slot};
-
-#[derive(Debug, Default)]
-pub(super) struct CertifiedLocks {
-    pub held: HeldLocks,
-    /// True once the transaction has read something that is not certified, so that only its locks protect it.
-    pub has_unlocked_reads: bool,
-    /// True once it has used `FOR UPDATE` or `FOR SHARE`.
-    has_clause: bool,
-    /// True if a plain read had fixed the snapshot before the current time slice.
-    pub was_snapshot_seen: bool,
-    /// The newest commit of an earlier holder of one of the locks, with the table and the key of that lock.
-    earlier_holder: Option<(Seqno, TableId, Key)>,
-    /// The locks that [`Txn::certify_unchanged`] has yet to check.
-    unchecked: Option<Box<(WriteSet, LockCursor)>>,
-}
-
-impl CertifiedLocks {
-    pub fn begin_statement(&mut self) {
-        self.held.begin_statement();
-        self.unchecked = None;
-    }
-
-    /// Notes that the transaction has locked a key after another holder committed at `seqno`.
-    pub fn follow(&mut self, seqno: Seqno, table: TableId, key: &[u8]) {
-        if self.earlier_holder.as_ref().is_none_or(|(newest, ..)| seqno > *newest) {
-            self.earlier_holder = Some((seqno, table, key.into()));
-        }
-    }
-}
+use std::sync::Arc;
 
 /// The ranges of one time slice. A scan asks for its range in many parts, which are joined here.
 #[derive(Default)]
@@ -65,189 +30,182 @@ impl JoinedRanges {
     }
 }
 
-fn kind_of(mode: LockMode) -> LockKind {
-    if mode == LockMode::Shared { LockKind::Shared } else { LockKind::Exclusive }
+/// The weakest mode that has the same conflicts. A changed row carries a lock in the mode `Update`, and needs no mark then.
+fn weakest(store: &Store, info: &TableInfo, mode: LockMode) -> LockMode {
+    if mode == LockMode::Exclusive && store.referrers(info.name()).is_empty() {
+        LockMode::Update
+    } else {
+        mode
+    }
 }
 
 impl Txn {
+    /// Returns whether the commit must go through the log.
+    pub fn takes_part(&self) -> bool {
+        let has_locks = self.is_firm && !zoo::on(Bug::ReaderNotCertified) || self.may_lack_waits;
+        has_locks && !self.galera || self.has_writes()
+    }
+
+    /// Returns whether the transaction's locks on a table are recorded. Otherwise its locking reads are certified as reads.
+    pub(super) fn records_locks(&self, info: &TableInfo) -> bool {
+        self.lists_locks && !names::is_hidden(info.name())
+    }
+
+    /// Notes that a statement has locked a row exclusively that meets its conditions.
+    pub(super) fn note_firm(&mut self, info: &TableInfo) {
+        self.is_firm = self.is_firm || self.records_locks(info);
+    }
+
     /// Records the locks that the last time slice has requested. Call it before [`take_requests`](Txn::take_requests).
     /// The records may take `bytes_max` bytes of memory.
-    ///
-    /// Returns a conflict if that slice has fixed the snapshot before the commit of an earlier holder.
-    pub fn record_locks(&mut self, store: &Store, bytes_max: u64) -> Result<(), Error> {
-        self.certified.held.bytes_max = Some(bytes_max);
-        let was_seen = std::mem::replace(&mut self.certified.was_snapshot_seen, self.is_snapshot_seen);
-        // SERIALIZABLE certifies each read, so it needs no newer snapshot.
-        let movable = self.snapshot.filter(|_| !was_seen && self.isolation != Isolation::Serializable);
-        let may_meet_marks = movable.is_some_and(|at| at < store.lock_marks.newest());
+    pub fn record_locks(&mut self, store: &Store, bytes_max: u64) {
+        self.held.bytes_max = Some(bytes_max);
 
         let requests = std::mem::take(&mut self.requests);
         let mut ranges = JoinedRanges::default();
         for request in &requests {
-            if may_meet_marks {
-                self.follow_marks(store, request);
+            let info = store.tables[&request.space.0].info();
+            if let Some(purpose) = request.purpose.filter(|_| !names::is_hidden(info.name())) {
+                self.part(info);
+                self.record(store, info, request, purpose, &mut ranges);
             }
-            if let Some(purpose) = request.purpose {
-                self.record(store, request, purpose, &mut ranges);
-            }
-        }
-        self.requests = requests;
-        for (keys, purpose) in ranges.0 {
-            self.hold_lock(store, keys, purpose);
         }
 
-        match (movable, &self.certified.earlier_holder) {
-            _ if !self.is_snapshot_seen || zoo::on(Bug::SnapshotOlderThanLock) => Ok(()),
-            _ if zoo::on(Bug::SnapshotStuckBeforeLock) && self.unlocked.has_read_catalogue => Ok(()),
-            (Some(at), Some((winner, table, key))) if *winner > at => {
-                Err(lock_conflict(store.tables[table].info(), key, at, *winner))
-            }
-            _ => Ok(()),
+        self.requests = requests;
+        for (keys, purpose) in ranges.0 {
+            self.held.add(keys, store.applied(), purpose);
         }
     }
 
     fn record(
         &mut self,
         store: &Store,
-        request: &LockRequest,
+        info: &TableInfo,
+        LockRequest { space, wanted, .. }: &LockRequest,
         purpose: LockPurpose,
         ranges: &mut JoinedRanges,
     ) {
-        let is_explicit_share = purpose == LockPurpose::ForShare && self.isolation != Isolation::Serializable;
-        self.certified.has_clause |= purpose == LockPurpose::ForUpdate || is_explicit_share;
-
-        let space = request.space;
-        match &request.wanted {
-            // A written row carries its own lock, and those of its index entries.
-            Wanted::Key { key, mode: mode @ (LockMode::Shared | LockMode::Exclusive), keep: true } => {
-                if space.1.is_none() && !self.has_inserted(space, key) {
-                    self.hold_lock(store, LockedKeys::key(space, kind_of(*mode), key), purpose);
+        match wanted {
+            Wanted::Key { mode, .. } if mode.is_of_table() => {
+                self.hold_table(info.id, *mode, store.applied())
+            }
+            // A written row carries the locks of its new keys.
+            Wanted::Key { keep: false, .. } | Wanted::Key { mode: LockMode::Insert, .. } => {}
+            Wanted::Key { key, mode, .. } => {
+                let mode = weakest(store, info, *mode);
+                let is_needed = match space.1 {
+                    None => mode == LockMode::Exclusive || !self.has_inserted(*space, key),
+                    // The lock on its row stands for any other entry.
+                    Some(at) => info.def.indexes.get(at).is_some_and(|def| is_unique_value(def, key)),
+                };
+                if is_needed {
+                    self.held.add(LockedKeys::key(*space, Guard::Lock(mode), key), store.applied(), purpose);
                 }
             }
             Wanted::Searched { keys, rows, mode, keep, .. } => {
                 if let Some(rows) = rows {
-                    let passed = LockedKeys::range(space, kind_of(*mode), keys);
-                    ranges.add(LockedKeys::range(space, kind_of(*mode), rows), &passed, purpose);
+                    let guard = Guard::Lock(weakest(store, info, *mode));
+                    let passed = LockedKeys::range(*space, guard, keys);
+                    ranges.add(LockedKeys::range(*space, guard, rows), &passed, purpose);
                 }
-                if *keep && !zoo::on(Bug::MissedKeyNotCertified) {
-                    let gap = LockedKeys::range(space, LockKind::Gap, keys);
+                if *keep && purpose != LockPurpose::Foreign && !zoo::on(Bug::MissedKeyNotCertified) {
+                    let gap = LockedKeys::range(*space, Guard::Lock(LockMode::Gap), keys);
                     ranges.add(gap.clone(), &gap, purpose);
                 }
             }
             // The rest of a gap has no key that the statement has looked for.
-            Wanted::Key { .. } | Wanted::Gap { .. } => {}
+            Wanted::Gap { .. } => {}
         }
     }
 
-    fn hold_lock(&mut self, store: &Store, keys: LockedKeys, purpose: LockPurpose) {
-        let info = store.tables[&keys.space.0].info();
-        if !names::is_hidden(info.name()) {
-            self.part(info);
-            self.certified.held.add(keys, store.applied(), purpose);
-        }
+    fn hold_table(&mut self, table: TableId, mode: LockMode, at: Seqno) {
+        let whole = KeyRange { from: Vec::new(), to: None };
+        self.held.add(LockedKeys::range((table, None), Guard::Lock(mode), &whole), at, LockPurpose::Write);
     }
 
-    /// Notes the newest commit that has left a mark against a requested lock.
-    fn follow_marks(&mut self, store: &Store, request: &LockRequest) {
-        let (kinds, from, to) = match &request.wanted {
-            Wanted::Key { key, mode: LockMode::Inserting, .. } => {
-                (AGAINST_INSERT, &key[..], Some(key::past(key)))
-            }
-            Wanted::Key { key, mode, .. } => (kind_of(*mode).rivals(), &key[..], Some(key::after(key))),
-            Wanted::Searched { rows: Some(rows), mode, .. } => {
-                (kind_of(*mode).rivals(), &rows.from[..], rows.to.clone())
-            }
-            Wanted::Searched { rows: None, .. } | Wanted::Gap { .. } => return,
-        };
-
-        // Marks up to the horizon may be gone.
-        let newest = store.newest_mark(request.space, kinds, from, to.as_deref()).max(store.horizon);
-        self.certified.follow(newest, request.space.0, from);
+    /// Makes the commit certify keys as the statement sees them, although the node has not locked them.
+    pub(super) fn certify(&mut self, info: &Arc<TableInfo>, keys: LockedKeys) {
+        self.certify_since(info, keys, self.seen_by_writes());
     }
 
-    /// Adds the locks to a write-set that has the transaction's rows.
-    pub(super) fn add_locks(&self, store: &Store, set: &mut WriteSet) {
-        if self.galera || !store.certifies_locks() {
-            return;
+    pub(super) fn certify_since(&mut self, info: &Arc<TableInfo>, keys: LockedKeys, at: Seqno) {
+        self.part(info);
+        if matches!(keys.guard, Guard::Lock(_)) {
+            self.hold_table(info.id, LockMode::IntentionShared, at);
         }
-        // If all its reads are certified, the transaction might as well have run at the moment of its commit.
-        set.checks_marks = self.certified.has_unlocked_reads || self.certified.has_clause;
+        self.held.add(keys, at, LockPurpose::ForShare);
+    }
 
-        for (keys, at, _) in self.locks() {
-            let (id, index) = keys.space;
-            let table = set.table_number(id, self.tables[&id].info.schema_version);
+    /// Makes the commit depend on rows being as they were at `at`.
+    pub(crate) fn certify_unchanged(&mut self, info: &Arc<TableInfo>, keys: &KeyRange, at: Seqno) {
+        self.certify_since(info, LockedKeys::range((info.id, None), Guard::Read, keys), at);
+    }
 
-            let row = keys.row().filter(|_| keys.kind == LockKind::Exclusive);
-            let changed = row.and_then(|key| {
-                set.rows.binary_search_by(|it| (it.table, &it.key[..]).cmp(&(table, key))).ok()
-            });
-            match changed.map(|number| &mut set.rows[number]) {
-                Some(row) => {
-                    row.locked_at = row.locked_at.min(at);
-                    row.read_at = row.read_at.min(at);
-                }
-                None => {
-                    let from = Bytes::copy_from_slice(&keys.from);
-                    let to = keys.to.as_deref().map(Bytes::copy_from_slice);
-                    set.locks.push(HeldLock {
-                        kind: keys.kind,
-                        keys: ReadRange { table, index, from, to, read_at: at },
-                    });
-                }
-            }
-        }
+    /// The protection of a plain read at `SERIALIZABLE` that the node has not locked.
+    pub(super) fn guard_of_read(&self, info: &TableInfo, mode: LockMode) -> Guard {
+        if self.records_locks(info) { Guard::Lock(mode) } else { Guard::Read }
     }
 
     /// The recorded locks, and those of the rows that were changed and changed back. Each has its position.
     pub(super) fn locks(&self) -> impl Iterator<Item = (LockedKeys, Seqno, LockPurpose)> {
-        let recorded =
-            self.certified.held.iter().map(|(keys, taken)| (keys.clone(), taken.at, taken.purpose));
+        let recorded = self.held.iter().map(|(keys, taken)| (keys.clone(), taken.at, taken.purpose));
         let restored = self.tables.iter().flat_map(|(id, part)| {
             part.writes.iter().filter(|(_, write)| !write.changes()).map(|(key, write)| {
-                (LockedKeys::key((*id, None), LockKind::Exclusive, key), write.locked_at, LockPurpose::Write)
+                let mode = if write.base.is_some() { LockMode::Update } else { LockMode::Insert };
+                let guard = self.guard_of_read(&part.info, mode);
+                (LockedKeys::key((*id, None), guard, key), write.locked_at, LockPurpose::Write)
             })
         });
         recorded.chain(restored)
     }
 
-    /// Certifies the locks of a transaction that has changed nothing. `None` means that the budget is spent; call it again.
-    pub fn certify_unchanged(&mut self, store: &Store, budget: &mut u32) -> Option<Result<(), Error>> {
-        // All reads of one snapshot fit together. Such a transaction is refused only for rows that it has locked by name.
-        let has_one_snapshot = !self.sees_newest();
-        if has_one_snapshot && !self.certified.has_clause || zoo::on(Bug::ReaderNotCertified) {
-            return Some(Ok(()));
+    /// The keys of a lock as a write-set names them.
+    pub(super) fn range_in(&self, set: &mut WriteSet, keys: &LockedKeys, read_at: Seqno) -> ReadRange {
+        let (id, index) = keys.space;
+        let table = set.table_number(id, self.tables[&id].info.schema_version);
+        let (from, to) = (Bytes::copy_from_slice(&keys.from), keys.to.as_deref().map(Bytes::copy_from_slice));
+        ReadRange { table, index, from, to, read_at }
+    }
+
+    /// Prepares the commit at `READ COMMITTED`, where this node's other transactions may insert what a search did not
+    /// find. Such searches are no longer certified. `is_local` tells whether an operation came from this node, and
+    /// `is_entering` whether another of its transactions is inserting one of these keys.
+    pub fn allow_local_inserts(
+        &mut self,
+        store: &Store,
+        is_local: impl Fn(Seqno) -> bool,
+        is_entering: impl Fn(KeySpace, &KeyRange) -> bool,
+    ) {
+        if self.isolation != Isolation::ReadCommitted {
+            return;
         }
 
-        let mut unchecked = self.certified.unchecked.take().unwrap_or_else(|| {
+        let has_local_insert = |keys: &LockedKeys, at: Seqno| {
             let mut set = WriteSet::default();
-            self.add_locks(store, &mut set);
-            set.locks.retain(|lock| lock.kind != LockKind::Gap || !has_one_snapshot);
-            set.read_at = set.locks.iter().map(|lock| lock.keys.read_at).min().unwrap_or_default();
-            Box::new((set, LockCursor::default()))
-        });
+            let range = self.range_in(&mut set, keys, at);
+            if store.table_as(&self.tables[&keys.space.0].info).is_none() {
+                return false;
+            }
+            let verdict = store.certify_range(&set, &range, &mut None, Slot::ALL[0], &mut { u32::MAX });
+            matches!(verdict, Some(Err(Error::Conflict { winner, .. })) if is_local(winner))
+        };
+        let searched = self.held.iter().filter(|(keys, _)| keys.guard == Guard::Searched);
+        let excused = searched
+            .filter(|(keys, it)| is_entering(keys.space, &keys.keys()) || has_local_insert(keys, it.at));
 
-        let (set, cursor) = &mut *unchecked;
-        if !set.locks.is_empty()
-            && let Err(error) = store.admit(set, store.applied())
-        {
-            return Some(Err(self.named(error)));
+        let excused: Vec<LockedKeys> = excused.map(|(keys, _)| keys.clone()).collect();
+        if !excused.is_empty() {
+            self.held.remove(|keys, _| excused.binary_search(keys).is_ok());
         }
-        while let Some(lock) = set.locks.last() {
-            if *budget == 0 {
-                self.certified.unchecked = Some(unchecked);
-                return None;
-            }
-            match store.certify_lock(set, lock, cursor, Slot::ALL[0], budget) {
-                Some(Ok(())) => drop(set.locks.pop()),
-                Some(Err(error)) => return Some(Err(error)),
-                None => {}
-            }
-        }
-        Some(Ok(()))
     }
 
     /// The memory that the recorded locks need until the commit is applied.
     pub fn locks_bytes(&self) -> u64 {
-        self.certified.held.bytes()
+        self.held.bytes()
+    }
+
+    /// Returns whether the transaction has locked keys that it has not written.
+    pub fn has_locked_more(&self) -> bool {
+        self.held.iter().any(|(keys, _)| matches!(keys.guard, Guard::Lock(mode) if !mode.is_of_table()))
     }
 }

@@ -1,18 +1,25 @@
 //! Encodes a transaction's write-set for the log.
 
 use crate::certify::conflict;
-use crate::op::{Op, ReadKey, ReadRange, RowChange, RowOp, WriteSet};
+use crate::conflicts::LockMode;
+use crate::op::{HeldLock, Op, ReadKey, RowChange, RowOp, WriteSet};
 use crate::store::Store;
-use crate::txn::locking::missed_range;
-use crate::txn::{Part, Range, Txn};
+use crate::txn::Txn;
+use crate::txn::held::{Guard, LockedKeys};
 use crate::zoo::Bug;
-use crate::{key, row, zoo};
+use crate::{row, zoo};
 use plait_base::Bytes;
-use std::collections::BTreeMap;
+
+/// The ways in which a write-set can name keys.
+enum Named {
+    Lock(LockMode),
+    Unchanged,
+    /// The row must still exist.
+    Existing,
+}
 
 impl Txn {
-    /// Encodes the operation that commits this transaction; `None` if nothing was written. A read-only
-    /// transaction needs no commit, because its snapshot was consistent.
+    /// Encodes the operation that commits this transaction; `None` if it [takes no part](Txn::takes_part).
     pub fn encode(&self, store: &Store) -> Option<Bytes> {
         self.write_set(store).map(|set| Op::WriteSet(set).encode())
     }
@@ -20,15 +27,12 @@ impl Txn {
     /// Like [`encode`](Txn::encode), but before the encoding.
     pub fn write_set(&self, store: &Store) -> Option<WriteSet> {
         assert!(self.cascades.is_empty(), "what follows from a change is done before the next");
-        if !self.has_writes() {
+        if !self.has_writes() && !(self.takes_part() && store.certifies_locks()) {
             return None;
         }
-        let mut set = WriteSet::default();
-        for part in self.tables.values() {
-            let untouched = part.writes.is_empty() && part.held.is_empty();
-            if untouched && part.reads.is_empty() && part.ranges.is_empty() && part.missed.is_empty() {
-                continue;
-            }
+        let checks_marks = self.lists_locks && !self.galera && store.certifies_locks();
+        let mut set = WriteSet { checks_marks, ..WriteSet::default() };
+        for part in self.tables.values().filter(|part| !part.writes.is_empty()) {
             let table = set.tables.len();
             set.tables.push((part.info.id, part.info.schema_version));
             for (key, write) in &part.writes {
@@ -50,30 +54,6 @@ impl Txn {
                 };
                 set.rows.push(RowOp { table, key, read_at, locked_at: write.locked_at, change });
             }
-            for (key, read_at) in &part.held {
-                if !part.writes.contains_key(key) {
-                    let (key, read_at) = (Bytes::copy_from_slice(key), *read_at);
-                    set.reads.push(ReadKey { table, key, read_at, held: true });
-                }
-            }
-            for (key, read_at) in part.reads.iter().filter(|_| !self.galera) {
-                if !part.writes.contains_key(key) {
-                    let (key, read_at) = (Bytes::copy_from_slice(key), *read_at);
-                    set.reads.push(ReadKey { table, key, read_at, held: false });
-                }
-            }
-            let missed = part.missed.iter();
-            set.ranges.extend(missed.map(|(keys, at)| missed_range(table, keys.clone(), *at)));
-            // Under Galera's rules, a range is certified only if it was read for a foreign key check.
-            for range in part.ranges.iter().filter(|range| range.foreign || !self.galera) {
-                set.ranges.push(ReadRange {
-                    table,
-                    index: range.index,
-                    from: Bytes::copy_from_slice(&range.from),
-                    to: range.to.as_deref().map(Bytes::copy_from_slice),
-                    read_at: range.read_at,
-                });
-            }
         }
         self.add_locks(store, &mut set);
         if zoo::on(Bug::LastSeenAtCommit) {
@@ -81,13 +61,56 @@ impl Txn {
             set.rows.iter_mut().for_each(|row| (row.read_at, row.locked_at) = (at, at));
             set.reads.iter_mut().for_each(|read| read.read_at = at);
             set.ranges.iter_mut().for_each(|range| range.read_at = at);
+            set.locks.iter_mut().for_each(|lock| lock.keys.read_at = at);
         }
         let rows = set.rows.iter().map(|row| row.read_at);
         let reads = set.reads.iter().map(|read| read.read_at);
         let ranges =
             set.ranges.iter().chain(set.locks.iter().map(|lock| &lock.keys)).map(|range| range.read_at);
-        set.read_at = rows.chain(reads).chain(ranges).min().expect("a write was read for");
+        set.read_at = rows.chain(reads).chain(ranges).min()?;
         Some(set)
+    }
+
+    /// Adds the locks and the certified reads to a write-set that has the transaction's rows.
+    fn add_locks(&self, store: &Store, set: &mut WriteSet) {
+        for (keys, at, _) in self.locks() {
+            let Some(named) = self.naming(store, &keys) else { continue };
+            let range = self.range_in(set, &keys, at);
+            let changed =
+                keys.row().filter(|_| keys.guard == Guard::Lock(LockMode::Update)).and_then(|key| {
+                    set.rows.binary_search_by(|it| (it.table, &it.key[..]).cmp(&(range.table, key))).ok()
+                });
+
+            match (changed.map(|number| &mut set.rows[number]), named) {
+                (Some(_), _) if zoo::on(Bug::LockCountsFromChange) => {}
+                (Some(row), _) => (row.locked_at, row.read_at) = (row.locked_at.min(at), row.read_at.min(at)),
+                (None, Named::Lock(mode)) => set.locks.push(HeldLock { mode, keys: range }),
+                (None, named) if keys.row().is_some() => {
+                    let held = matches!(named, Named::Existing);
+                    set.reads.push(ReadKey { table: range.table, key: range.from, read_at: at, held });
+                }
+                (None, _) => set.ranges.push(range),
+            }
+        }
+    }
+
+    /// How a write-set names these keys, if at all. Galera's rules and older ones know fewer locks.
+    fn naming(&self, store: &Store, keys: &LockedKeys) -> Option<Named> {
+        let mode = match keys.guard {
+            Guard::Read => return Some(Named::Unchanged),
+            Guard::Searched => return (!self.galera).then_some(Named::Unchanged),
+            Guard::Lock(mode) => mode,
+        };
+        let is_of_value = keys.space.1.is_some() && !matches!(mode, LockMode::Gap | LockMode::Insert);
+
+        match mode {
+            _ if store.follows_law() && !self.galera => Some(Named::Lock(mode)),
+            LockMode::Parent => Some(Named::Existing),
+            _ if self.galera || mode.is_of_table() || is_of_value => None,
+            _ if !store.certifies_locks() => Some(Named::Unchanged),
+            _ if mode.is_exclusive() => Some(Named::Lock(LockMode::Exclusive)),
+            _ => Some(Named::Lock(mode)),
+        }
     }
 
     /// The conflict of a written row that another transaction has changed since. Such a row hides the other one's unique
@@ -106,29 +129,5 @@ impl Txn {
     pub fn written(&self) -> impl Iterator<Item = (&str, u64)> {
         let parts = self.tables.values().filter(|part| !part.writes.is_empty());
         parts.map(|part| (part.info.name(), part.writes.len() as u64))
-    }
-}
-
-impl Part {
-    /// Merges this table's read keys and ranges into one enclosing range per index. Each range gets the earliest
-    /// snapshot of the merged reads.
-    pub(super) fn coarsen(&mut self) {
-        let mut spans = BTreeMap::new();
-        let keys = self.reads.iter().map(|(key, at)| Range {
-            index: None,
-            from: key.clone(),
-            to: Some(key::after(key)),
-            read_at: *at,
-            foreign: false,
-        });
-        for range in keys.chain(self.ranges.iter().cloned()) {
-            let span = spans.entry((range.index, range.foreign)).or_insert_with(|| range.clone());
-            let Range { from, to, read_at, .. } = range;
-            span.from = span.from.clone().min(from);
-            span.to = span.to.take().zip(to).map(|(a, b)| a.max(b));
-            span.read_at = span.read_at.min(read_at);
-        }
-        self.reads.clear();
-        self.ranges = spans.into_values().collect();
     }
 }

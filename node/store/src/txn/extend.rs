@@ -4,31 +4,27 @@
 //! already read the row, the transaction must be retried, so no update is lost.
 //! Source: Riegel, Felber, Fetzer, "A Lazy Snapshot Algorithm with Eager Validation", 2006.
 
-use crate::op::{ReadKey, ReadRange, WriteSet};
+use crate::conflicts::LockMode;
+use crate::op::{HeldLock, ReadKey, ReadRange, WriteSet};
 use crate::store::Store;
 use crate::stored::Version;
 use crate::table::{TableId, TableInfo};
 use crate::txn::Txn;
-use crate::txn::locking::{missed_range, with_values};
+use crate::txn::held::Guard;
 use crate::zoo::Bug;
 use crate::{index, key, names, zoo};
 use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Seqno, Slot};
-use std::collections::BTreeSet;
 
 /// Maximum number of tracked keys (`KEYS_MAX`) and ranges (`RANGES_MAX`). A transaction that reads more
 /// cannot move its snapshot forward.
 const KEYS_MAX: usize = 1_024;
 const RANGES_MAX: usize = 512;
 /// Maximum number of keys that one snapshot extension examines when it rechecks ranges.
-const LOOKS_MAX: u32 = 16_384;
-/// Maximum number of keys for which one statement asks the queues of the cluster.
-const LOCKED_MAX: usize = 1_000;
-/// A write that leaves more rows unchanged is hardly meant as a lock, and asks for none.
-const UNCHANGED_MAX: usize = 16;
+const LOOKS_MAX: usize = 16_384;
 
-/// A table, an index and two bounds. The read is known to give the same result up to the seqno.
-type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>, Seqno);
+/// A table, an index and two bounds.
+type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
 
 /// The keys and ranges that were read without a lock. They are not certified.
 #[derive(Debug, Default)]
@@ -46,7 +42,7 @@ impl UnlockedReads {
         if self.is_last(table, key) {
             return;
         }
-        if self.keys.len() < KEYS_MAX && !rare::forced(Site::ReadsUntracked) {
+        if self.keys.len() < rare::size("tracked keys", KEYS_MAX) && !rare::forced(Site::ReadsUntracked) {
             self.keys.push((table, key.to_vec()));
         } else {
             self.give_up();
@@ -54,18 +50,15 @@ impl UnlockedReads {
     }
 
     pub fn range(&mut self, table: TableId, index: Option<usize>, from: Vec<u8>, to: Option<Vec<u8>>) {
-        self.range_until((table, index, from, to, Seqno::ZERO));
-    }
-
-    pub fn range_until(&mut self, (table, index, from, to, until): Range) {
-        if let Some((.., last, last_until)) =
+        if let Some((.., last)) =
             self.ranges.last_mut().filter(|last| (last.0, last.1, &last.2) == (table, index, &from))
         {
             // An interrupted scan was resumed, so extend the range already recorded for it.
             *last = last.take().zip(to).map(|(a, b)| a.max(b));
-            *last_until = until.min(*last_until);
-        } else if self.ranges.len() < RANGES_MAX && !rare::forced(Site::ReadsUntracked) {
-            self.ranges.push((table, index, from, to, until));
+        } else if self.ranges.len() < rare::size("tracked ranges", RANGES_MAX)
+            && !rare::forced(Site::ReadsUntracked)
+        {
+            self.ranges.push((table, index, from, to));
         } else {
             self.give_up();
         }
@@ -115,47 +108,16 @@ impl UnlockedReads {
 }
 
 impl Txn {
-    pub(super) fn note_locked(&mut self, table: TableId, key: &[u8]) {
-        if self.locked.len() < LOCKED_MAX {
-            self.locked.push((table, key.to_vec()));
-        }
-    }
-
-    pub(super) fn note_unchanged(&mut self, table: TableId, key: &[u8]) {
-        if self.unchanged.len() <= UNCHANGED_MAX {
-            self.unchanged.push((table, key.to_vec()));
-        }
-    }
-
-    /// Keys that the current statement has locked on purpose: with `FOR UPDATE`, or with a small write that changes nothing.
-    pub fn locked_keys(&self) -> &[(TableId, Vec<u8>)] {
-        if self.has_touched() || self.unchanged.len() > UNCHANGED_MAX {
-            &self.locked
-        } else {
-            &self.unchanged
-        }
-    }
-
-    /// The tables whose rows the current statement has written or read. A table is missing if its reads are not
-    /// tracked, because there were too many or because they only repeat the last one.
-    pub fn tables_used(&self) -> BTreeSet<TableId> {
-        let (keys, ranges) = self.unlocked_at_mark;
-        let keys = self.unlocked.keys.iter().skip(keys).map(|key| key.0);
-        let ranges = self.unlocked.ranges.iter().skip(ranges).map(|range| range.0);
-        let certified = self.noted.iter().map(|read| read.0);
-        let written = self.undo[self.mark..].iter().map(|write| write.0);
-        let mut tables = BTreeSet::new();
-        tables.extend(
-            written.chain(self.locked.iter().map(|key| key.0)).chain(certified).chain(keys).chain(ranges),
-        );
-        tables
+    /// The tables whose rows the current statement has written or read, each with the intention lock that it needs there.
+    pub fn tables_used(&self) -> impl Iterator<Item = (TableId, LockMode)> {
+        self.used.iter().map(|(table, intention)| (*table, intention.unwrap_or(LockMode::IntentionShared)))
     }
 
     /// Returns whether the transaction may have read the row of its last conflict without a lock.
     pub fn may_have_read_too_new(&self, store: &Store) -> bool {
         let (Some((table, key)), Some(at)) = (&self.too_new, self.snapshot) else { return false };
         let version = store.tables.get(table).and_then(|table| table.rows.get(&key[..])?.at(at));
-        let covers = |(id, index, from, to, _): &Range| {
+        let covers = |(id, index, from, to): &Range| {
             (id, *index) == (table, None) && from <= key && to.as_ref().is_none_or(|to| key < to)
         };
         let reads = &self.unlocked;
@@ -173,67 +135,80 @@ impl Txn {
         if now <= at || self.sees_newest() || self.unlocked.lost_count {
             return false;
         }
+        // As in InnoDB, a look at the catalogue does not fix the snapshot.
         if self.unlocked.has_read_catalogue
-            && (has_other_tables(store, at) || zoo::on(Bug::SnapshotStuckBeforeLock))
+            && (self.is_snapshot_seen && has_other_tables(store, at) || zoo::on(Bug::SnapshotStuckBeforeLock))
         {
             return false;
         }
-        let mut set = WriteSet::default();
-        let place = |set: &mut WriteSet, id: TableId| {
-            let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
-            let version = table.info().schema_version;
-            // The snapshot must not move past an ALTER, because the transaction has already seen the old columns.
-            table.head_at(at).filter(|then| then.info.schema_version == version)?;
-            Some(set.table_number(id, version))
-        };
-        for (id, part) in &self.tables {
-            let Some(table) = place(&mut set, *id).filter(|at| set.tables[*at].1 == part.info.schema_version)
-            else {
-                return false;
-            };
-            let key = |key: &Vec<u8>, read_at: Seqno| ReadKey {
-                table,
-                key: Bytes::copy_from_slice(key),
-                read_at,
-                held: false,
-            };
-            set.reads.extend(part.writes.iter().map(|(k, write)| key(k, write.read_at)));
-            set.reads.extend(part.reads.iter().map(|(k, read_at)| key(k, *read_at)));
-            set.ranges.extend(part.ranges.iter().map(|range| ReadRange {
-                table,
-                index: range.index,
-                from: Bytes::copy_from_slice(&range.from),
-                to: range.to.as_deref().map(Bytes::copy_from_slice),
-                read_at: range.read_at,
-            }));
-            set.ranges.extend(
-                part.unique_values()
-                    .map(|(index, value)| missed_range(table, with_values(Some(index), value), at)),
-            );
-        }
-        for (id, key) in &self.unlocked.keys {
-            let Some(table) = place(&mut set, *id) else { return false };
-            let key = Bytes::copy_from_slice(key);
-            set.reads.push(ReadKey { table, key, read_at: at, held: false });
-        }
-        for (id, index, from, to, until) in &self.unlocked.ranges {
-            if zoo::on(Bug::SnapshotMovesPastScan) {
-                break;
-            }
-            let Some(table) = place(&mut set, *id) else { return false };
-            let (from, to) = (Bytes::copy_from_slice(from), to.as_deref().map(Bytes::copy_from_slice));
-            set.ranges.push(ReadRange { table, index: *index, from, to, read_at: at.max(*until) });
-        }
-        let (mut budget, origin) = (LOOKS_MAX, Slot::ALL[0]);
-        let stands = set.reads.iter().all(|read| store.certify_read(&set, read, origin).is_ok())
+        let Some(set) = self.all_reads(store, at) else { return false };
+
+        let (mut budget, origin) = (rare::size("rechecked keys", LOOKS_MAX) as u32, Slot::ALL[0]);
+        let reads_stand = set.reads.iter().all(|read| store.certify_read(&set, read, origin).is_ok())
             && set.ranges.iter().all(|range| {
                 matches!(store.certify_range(&set, range, &mut None, origin, &mut budget), Some(Ok(())))
             });
-        let moves = stands || zoo::on(Bug::SnapshotMovesBlindly);
+
+        // The work for the locks is at most that of the statements which have taken them.
+        let locks_stand = set.locks.iter().all(|lock| {
+            let budget = &mut { u32::MAX };
+            store.certify_locked_rows(&set, lock, lock.mode, &mut None, origin, budget) == Some(Ok(()))
+        });
+
+        let moves = reads_stand && locks_stand || zoo::on(Bug::SnapshotMovesBlindly);
         if moves {
             self.snapshot = Some(now);
         }
         moves
+    }
+
+    /// All that the transaction has read, written or locked in the tables that have changed since its snapshot `at`.
+    /// `None` if one of its tables has another definition now, because it has already seen the old columns.
+    fn all_reads(&self, store: &Store, at: Seqno) -> Option<WriteSet> {
+        let mut set = WriteSet::default();
+        let place = |set: &mut WriteSet, id: TableId| {
+            let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
+            let version = table.info().schema_version;
+            table.head_at(at).filter(|then| then.info.schema_version == version)?;
+            Some(set.table_number(id, version))
+        };
+        let key = |table, key: &[u8], read_at| ReadKey {
+            table,
+            key: Bytes::copy_from_slice(key),
+            read_at,
+            held: false,
+        };
+        let range = |table, index, from: &[u8], to: Option<&[u8]>| {
+            let (from, to) = (Bytes::copy_from_slice(from), to.map(Bytes::copy_from_slice));
+            ReadRange { table, index, from, to, read_at: at }
+        };
+
+        for (id, part) in &self.tables {
+            let table = place(&mut set, *id).filter(|at| set.tables[*at].1 == part.info.schema_version)?;
+            if store.tables[id].changed > at {
+                set.reads.extend(part.writes.iter().map(|(it, write)| key(table, it, write.read_at)));
+                let values = part.unique_values();
+                set.ranges
+                    .extend(values.map(|(n, value)| range(table, Some(n), value, Some(&key::past(value)))));
+            }
+        }
+        for (keys, taken) in self.held.iter().filter(|(keys, _)| store.tables[&keys.space.0].changed > at) {
+            let mode = if let Guard::Lock(mode) = keys.guard { mode } else { LockMode::Gap };
+            let keys = self.range_in(&mut set, keys, taken.at);
+            set.locks.push(HeldLock { mode, keys });
+        }
+
+        for (id, it) in &self.unlocked.keys {
+            let table = place(&mut set, *id)?;
+            set.reads.push(key(table, it, at));
+        }
+        for (id, index, from, to) in
+            self.unlocked.ranges.iter().filter(|_| !zoo::on(Bug::SnapshotMovesPastScan))
+        {
+            let table = place(&mut set, *id)?;
+            set.ranges.push(range(table, *index, from, to.as_deref()));
+        }
+        Some(set)
     }
 }
 

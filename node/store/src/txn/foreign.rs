@@ -1,8 +1,8 @@
 //! Foreign keys in a transaction: a child row needs its parent, and a deleted or changed parent affects its
 //! children.
 //!
-//! Invariant: when the write-set is applied, the parent of each written row exists. Such a parent is *held*:
-//! certification checks that it still exists, but allows changes to its values. When a parent is deleted, the
+//! Invariant: when the write-set is applied, the parent of each written row exists. Its key is locked in the mode
+//! `Parent`, which between nodes allows changes of the row's other columns. When a parent is deleted, the
 //! key range of its children is certified as under `FOR UPDATE`, so no child is missed.
 //! Cascades run in slices after the parent's change. Before the next change, the caller must call
 //! [`Txn::cascade`] until all cascades are complete.
@@ -10,20 +10,21 @@
 
 use crate::apply::UNIT_BYTES;
 use crate::check::Condition;
+use crate::conflicts::LockMode;
 use crate::definition::{Check, ForeignKey, Referential, TableDef};
 use crate::error::Error;
 use crate::foreign::{Path, has_children, no_parent};
 use crate::store::Store;
 use crate::stored::Version;
 use crate::table::{TableId, TableInfo};
-use crate::txn::locks::{LockMode, Locking};
+use crate::txn::held::{Guard, LockedKeys};
+use crate::txn::locks::{LockPurpose, Locking, is_unique_value};
 use crate::txn::{Scan, Txn, Walk, entry};
 use crate::value::Value;
 use crate::value::convert::{Mode, assign};
 use crate::zoo::Bug;
-use crate::{foreign, key, row, zoo};
-use plait_base::Seqno;
-use std::ops::ControlFlow;
+use crate::{foreign, index, key, row, zoo};
+use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
 /// Maximum depth of a cascade over tables. InnoDB has the same limit.
@@ -95,10 +96,13 @@ impl Txn {
         let mut scan = match foreign::path(&parent.def, &columns) {
             None => return Ok(false),
             Some(Path::Row) => return Ok(self.hold(store, &parent, place)),
+            Some(Path::Index(at)) if is_unique_value(&parent.def.indexes[at], place) => {
+                return self.hold_value(store, &parent, at, place);
+            }
             Some(path) => scan(&parent, path, place),
         };
         let mut found = None;
-        // The parent is found by a unique key. The scan reads only one row, so it needs no budget.
+        // The scan reads only one row, so it needs no budget.
         let mut all = u32::MAX;
         self.walk(store, &mut scan, &mut all, &mut |key, _| {
             found = Some(key.to_vec());
@@ -107,7 +111,7 @@ impl Txn {
 
         // Galera's rules certify no single read, and the index's range would not show that the parent has left it.
         if let Some(row) = found.as_ref().filter(|_| self.galera) {
-            self.note_range(&Scan { index: None, ..scan }, row.clone(), Some(key::after(row)));
+            self.certify(&parent, LockedKeys::key((parent.id, None), Guard::Read, row));
         }
         Ok(found.is_some())
     }
@@ -121,26 +125,67 @@ impl Txn {
         let now = store.applied();
         let version = entry(store, info, key).and_then(|entry| entry.at(now));
         let there = version.is_some_and(Version::is_row);
-        match there {
-            true => self.locking_for(None, |txn| txn.lock((info.id, None), key, LockMode::Shared)),
-            false => self.lock_absent(store, info, key, LockMode::Shared),
-        }
         if let Some(version) = version {
             self.rest_on(version.seqno);
         }
-        if there && !zoo::on(Bug::ParentNotCertified) {
-            self.note_held(info, key, now);
-        }
+        self.lock_parent(store, info, None, key, there);
         there
     }
 
-    /// Makes certification check that a row, which existed at `read_at`, still exists.
-    pub(super) fn note_held(&mut self, info: &Arc<TableInfo>, key: &[u8], read_at: Seqno) {
-        let part = self.part(info);
-        if !part.held.contains_key(key) && !part.writes.contains_key(key) {
-            part.held.insert(key.to_vec(), read_at);
-            self.holding.push((info.id, key.to_vec()));
-            self.bytes += key.len() as u64 + 16;
+    /// Like [`hold`](Txn::hold), for a value of a unique secondary index.
+    fn hold_value(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        at: usize,
+        value: &[u8],
+    ) -> Result<bool, Error> {
+        if self.has_inserted((info.id, Some(at)), value) {
+            return Ok(true);
+        }
+        let (table, now, def) = (self.unaltered(store, info)?, store.applied(), &info.def.indexes[at]);
+        let end = key::past(value);
+        let entries = table.indexes[at].entries.keys((Bound::Included(value), Bound::Excluded(&end)));
+        let found = entries.map(|entry| index::split(def, entry).1).find_map(|key| {
+            let version =
+                table.rows.get(key)?.at(now).filter(|_| !self.has_inserted((info.id, None), key))?;
+            index::stands(info, def, Some(version), value).then_some((key, version.seqno))
+        });
+
+        self.rest_on(found.map_or(table.indexes[at].left.min(now), |(_, seqno)| seqno));
+        self.lock_parent(store, info, Some(at), value, found.is_some());
+        // Other rules can't name a value, so its whole row must stay as it is.
+        if let Some((key, _)) = found.filter(|_| self.galera || !store.follows_law()) {
+            self.certify_since(info, LockedKeys::key((info.id, None), Guard::Read, key), now);
+        }
+        Ok(found.is_some())
+    }
+
+    /// Locks a parent's key, or the gap in which it would be.
+    fn lock_parent(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        index: Option<usize>,
+        key: &[u8],
+        exists: bool,
+    ) {
+        let space = (info.id, index);
+        if !exists {
+            return self.lock_absent(store, info, index, key, LockMode::Shared);
+        }
+        if index.is_none() {
+            self.queued.lock(info.id, key, LockMode::Parent);
+        }
+
+        let purpose = Some(LockPurpose::Foreign).filter(|_| !zoo::on(Bug::ParentNotCertified));
+        self.locking_for(purpose, |txn| txn.lock(space, key, LockMode::Parent));
+        if !self.lists_locks {
+            self.certify_since(
+                info,
+                LockedKeys::key(space, Guard::Lock(LockMode::Parent), key),
+                store.applied(),
+            );
         }
     }
 

@@ -2,10 +2,10 @@
 //!
 //! Invariant: the result is only reported (`plait risks`), and decides nothing.
 
+use crate::conflicts::LockMode;
 use crate::key;
-use crate::op::LockKind;
 use crate::store::Store;
-use crate::txn::held::LockedKeys;
+use crate::txn::held::{Guard, LockedKeys};
 use crate::txn::locks::{LockPurpose, is_unique_value};
 use crate::txn::{Isolation, Part, Txn, Write};
 use plait_base::risk::Rule;
@@ -37,18 +37,25 @@ impl Txn {
     pub fn guards(&self, store: &Store) -> BTreeSet<(&str, Rule)> {
         let mut found = BTreeSet::new();
         let mut gaps = BTreeSet::new();
+        let has_writes = self.has_writes();
 
-        for (keys, _, purpose) in self.locks() {
+        for (keys, _, purpose) in self.locks().filter(|_| has_writes) {
             let part = &self.tables[&keys.space.0];
-            let rule = match (purpose, keys.kind) {
+            let Guard::Lock(mode) = keys.guard else { continue };
+            let rule = match (purpose, mode) {
+                _ if mode.is_of_table() => continue,
+                (LockPurpose::Foreign, _) => continue,
                 (LockPurpose::ForShare, _) if self.isolation == Isolation::Serializable => continue,
-                (_, LockKind::Gap) if self.has_filled(part, &keys) => continue,
-                (LockPurpose::Source, LockKind::Gap) => Rule::SourceLock,
-                (_, LockKind::Gap) => {
+                (_, LockMode::Gap) if self.has_filled(part, &keys) => continue,
+                (LockPurpose::Source, LockMode::Gap) => Rule::SourceLock,
+                (_, LockMode::Gap) => {
                     gaps.insert((keys.space.0, purpose));
                     continue;
                 }
-                (LockPurpose::Write, _) if !self.certified.has_unlocked_reads => continue,
+                // A row's own lock stands for those of its unique values.
+                _ if keys.space.1.is_some() && mode != LockMode::Insert => continue,
+                (LockPurpose::Scan, _) => continue,
+                (LockPurpose::Write, _) if !self.has_unlocked_reads => continue,
                 _ if part.has_changed_all(store, &keys) => continue,
                 (LockPurpose::ForUpdate, _) => Rule::UpdateLock,
                 (LockPurpose::ForShare, _) => Rule::SharedLock,
@@ -63,7 +70,7 @@ impl Txn {
             let part = &self.tables[&table];
             let has_inserted = part.writes.values().any(|write| write.base.is_none());
             let has_rows = !part.writes.is_empty() || found.iter().any(|(name, _)| *name == part.info.name());
-            if has_inserted || purpose != LockPurpose::Write && !has_rows {
+            if has_inserted || !matches!(purpose, LockPurpose::Write | LockPurpose::Scan) && !has_rows {
                 found.insert((part.info.name(), Rule::GapLock));
             }
         }

@@ -1,13 +1,14 @@
-//! The set of locks that a transaction's commit must certify, each with the position at which it was taken.
+//! All that a transaction's commit must certify beside its rows: its locks and its reads, each with its position in the log.
 //!
 //! Invariant: the set never loses a lock of a statement that has answered. If it grows too large, it is *escalated*: the
 //! locks of one index become one range, which can only cause more conflicts.
 
+use crate::conflicts::LockMode;
 use crate::key::{self, Key};
 use crate::lock_marks::later_end;
-use crate::op::LockKind;
 use crate::txn::locks::{KeyRange, KeySpace, LockPurpose};
 use plait_base::Seqno;
+use plait_base::rare::{self, Site};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
@@ -15,12 +16,24 @@ use std::collections::btree_map::Entry;
 const LOCK_BYTES: u64 = 256;
 const KEY_COPIES: u64 = 3;
 /// The set is escalated at this size at the latest.
-const BYTES_MAX: u64 = 256 << 20;
+const BYTES_MAX: usize = 256 << 20;
+/// It is also escalated if it has so many reads. A delete has one for each foreign key that refers to its row.
+const READS_MAX: usize = 10_000;
+
+/// The protection that some keys have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Guard {
+    Lock(LockMode),
+    /// No row there may change. A read leaves no mark, and is certified under Galera's rules too.
+    Read,
+    /// Like a read, for a search that locks no gaps. Galera's rules leave it out.
+    Searched,
+}
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LockedKeys {
     pub space: KeySpace,
-    pub kind: LockKind,
+    pub guard: Guard,
     pub from: Key,
     pub to: Option<Key>,
 }
@@ -40,23 +53,30 @@ pub(super) struct HeldLocks {
     statement: u64,
     last_adding: Option<u64>,
     bytes: u64,
+    reads: usize,
     /// The share of the node's memory that the set may take.
     pub bytes_max: Option<u64>,
 }
 
 impl LockedKeys {
-    pub fn key(space: KeySpace, kind: LockKind, key: &[u8]) -> LockedKeys {
-        LockedKeys { space, kind, from: key.into(), to: Some(key::after(key)[..].into()) }
+    /// One row, or all entries of a secondary index that begin with `key`.
+    pub fn key(space: KeySpace, guard: Guard, key: &[u8]) -> LockedKeys {
+        let to = if space.1.is_none() { key::after(key) } else { key::past(key) };
+        LockedKeys { space, guard, from: key.into(), to: Some(to[..].into()) }
     }
 
-    pub fn range(space: KeySpace, kind: LockKind, keys: &KeyRange) -> LockedKeys {
-        LockedKeys { space, kind, from: keys.from[..].into(), to: keys.to.as_deref().map(Key::from) }
+    pub fn range(space: KeySpace, guard: Guard, keys: &KeyRange) -> LockedKeys {
+        LockedKeys { space, guard, from: keys.from[..].into(), to: keys.to.as_deref().map(Key::from) }
     }
 
     /// The primary key, if this is the lock of one row.
     pub fn row(&self) -> Option<&[u8]> {
         let is_one_key = self.to.as_ref()?.strip_suffix(&[0]) == Some(&self.from);
         (is_one_key && self.space.1.is_none()).then_some(&self.from)
+    }
+
+    pub fn keys(&self) -> KeyRange {
+        KeyRange { from: self.from.to_vec(), to: self.to.as_deref().map(<[u8]>::to_vec) }
     }
 
     /// Returns whether the two are of one kind, and have no key between them.
@@ -71,13 +91,17 @@ impl LockedKeys {
         self.to = later_end(self.to.take(), other.to);
     }
 
-    pub fn group(&self) -> (KeySpace, LockKind) {
-        (self.space, self.kind)
+    pub fn group(&self) -> (KeySpace, Guard) {
+        (self.space, self.guard)
     }
 
     fn bytes(&self) -> u64 {
         let keys_bytes = self.from.len() + self.to.as_ref().map_or(0, |to| to.len());
         LOCK_BYTES + KEY_COPIES * keys_bytes as u64
+    }
+
+    fn is_read(&self) -> bool {
+        self.guard == Guard::Read
     }
 }
 
@@ -92,31 +116,61 @@ impl HeldLocks {
 
     /// Adds a lock. One that is already held keeps its earlier position.
     pub fn add(&mut self, keys: LockedKeys, at: Seqno, purpose: LockPurpose) {
+        let group = keys.group();
+        let site = if keys.row().is_some() { Site::ReadKeysMerged } else { Site::ReadRangesMerged };
+        let is_forced = group.1 == Guard::Lock(LockMode::Shared) && rare::forced(site);
+
+        self.remove_beginning(&keys, at);
         match self.locks.entry(keys) {
             Entry::Occupied(mut held) => held.get_mut().at = at.min(held.get().at),
             Entry::Vacant(free) => {
                 self.bytes += free.key().bytes();
+                self.reads += usize::from(free.key().is_read());
                 self.last_adding = Some(self.statement);
                 free.insert(Taken { at, purpose, statement: self.statement });
             }
         }
 
-        if self.bytes > self.bytes_max.unwrap_or(u64::MAX).min(BYTES_MAX) {
-            self.escalate();
+        let bytes_max = self.bytes_max.unwrap_or(u64::MAX).min(rare::size("lock bytes", BYTES_MAX) as u64);
+        if is_forced {
+            self.escalate(group);
+        } else if self.reads > rare::size("certified reads", READS_MAX) {
+            self.escalate_largest(LockedKeys::is_read);
+        } else if self.bytes > bytes_max {
+            self.escalate_largest(|_| true);
         }
     }
 
-    /// Replaces the locks of the largest group by the range that encloses them.
-    fn escalate(&mut self) {
-        let mut counts = BTreeMap::new();
-        for keys in self.locks.keys() {
-            *counts.entry(keys.group()).or_insert(0_usize) += 1;
-        }
-        let (largest, _) = counts.into_iter().max_by_key(|(_, count)| *count).expect("a lock was just added");
+    /// Removes the range that `keys` extend. A scan records what it has passed each time that it pauses.
+    fn remove_beginning(&mut self, keys: &LockedKeys, at: Seqno) {
+        let is_beginning = |(it, taken): &(&LockedKeys, &Taken)| {
+            (it.group(), &it.from) == (keys.group(), &keys.from)
+                && it.to.is_some()
+                && (taken.at, taken.statement) == (at, self.statement)
+        };
+        let shorter = self.locks.range(..keys).next_back().filter(is_beginning).map(|(it, _)| it.clone());
 
-        let mut group = self.locks.extract_if(.., |keys, _| keys.group() == largest);
-        let (mut span, mut earliest) = group.next().expect("its locks were counted");
-        for (keys, taken) in group {
+        if let Some(shorter) = shorter {
+            self.locks.remove(&shorter);
+            self.bytes -= shorter.bytes();
+            self.reads -= usize::from(shorter.is_read());
+        }
+    }
+
+    fn escalate_largest(&mut self, counts: impl Fn(&LockedKeys) -> bool) {
+        let mut sizes = BTreeMap::new();
+        for keys in self.locks.keys().filter(|keys| counts(keys)) {
+            *sizes.entry(keys.group()).or_insert(0_usize) += 1;
+        }
+        let (largest, _) = sizes.into_iter().max_by_key(|(_, size)| *size).expect("a limit is exceeded");
+        self.escalate(largest);
+    }
+
+    /// Replaces the locks of a group by the range that encloses them.
+    fn escalate(&mut self, group: (KeySpace, Guard)) {
+        let mut locks = self.locks.extract_if(.., |keys, _| keys.group() == group);
+        let (mut span, mut earliest) = locks.next().expect("a group has locks");
+        for (keys, taken) in locks {
             span.enclose(keys);
             earliest.at = earliest.at.min(taken.at);
             earliest.statement = earliest.statement.min(taken.statement);
@@ -124,6 +178,14 @@ impl HeldLocks {
 
         self.locks.insert(span, earliest);
         self.bytes = self.locks.keys().map(LockedKeys::bytes).sum();
+        self.reads = self.locks.keys().filter(|keys| keys.is_read()).count();
+    }
+
+    pub fn remove(&mut self, mut is_gone: impl FnMut(&LockedKeys, &Taken) -> bool) {
+        for (keys, _) in self.locks.extract_if(.., |keys, taken| is_gone(keys, taken)) {
+            self.bytes -= keys.bytes();
+            self.reads -= usize::from(keys.is_read());
+        }
     }
 
     pub fn begin_statement(&mut self) {
@@ -132,9 +194,9 @@ impl HeldLocks {
 
     /// Removes the locks of the current statement. It takes them again, at a later position, if it runs again.
     pub fn forget_statement(&mut self) {
-        if self.last_adding.take() == Some(self.statement) {
-            let forgotten = self.locks.extract_if(.., |_, taken| taken.statement == self.statement);
-            self.bytes -= forgotten.map(|(keys, _)| keys.bytes()).sum::<u64>();
+        let statement = self.statement;
+        if self.last_adding.take() == Some(statement) {
+            self.remove(|_, taken| taken.statement == statement);
         }
     }
 }

@@ -81,7 +81,7 @@ impl Txn {
             scan.last = Some(last.to_vec());
         }
         self.rest_on(changed);
-        self.walked(scan, ended, false);
+        self.walked(scan, ended);
         Some(ended)
     }
 

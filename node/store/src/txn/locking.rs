@@ -4,36 +4,28 @@
 //! Invariant: such a read never passes over a row that matches in the newest state. If the row is newer than what the
 //! statement sees, the read reports a conflict, and the session runs the statement again or ends the transaction.
 //!
-//! | read | certified |
-//! |---|---|
-//! | with a locking clause, at `SERIALIZABLE`, or for a foreign key | its rows and its whole range |
-//! | with a locking clause at `READ COMMITTED` | the rows that match |
-//! | the search of a write | the values of a key that it looked for and did not find |
-//! | at `READ COMMITTED`, if it meets a new entry of its own transaction | its range, against the rows of other nodes |
-//!
-//! The locks are certified too, except for those of a foreign key, those beyond the searched range, and those that an UPDATE or
-//! DELETE without a key takes on the rest of its table.
+//! All locks are certified, except those beyond the searched range. Two kinds of search are certified although they lock no
+//! gap: that of a FULLTEXT key, and at `READ COMMITTED` one that finds nothing for a write, or meets its own new entry.
 
+use crate::conflicts::LockMode;
 use crate::error::Error;
-use crate::op::{ReadRange, WriteSet};
 use crate::store::Store;
 use crate::stored::{Entry, Version};
 use crate::table::{Table, TableInfo};
-use crate::txn::locks::{KeyRange, LockMode, LockPurpose, Locking, Wanted, is_unique_value, lock_key};
+use crate::txn::held::{Guard, LockedKeys};
+use crate::txn::locks::{KeyRange, LockPurpose, Locking, Wanted, is_unique_value, lock_key};
 use crate::txn::scan::{Ahead, earlier};
-use crate::txn::{Isolation, Missed, Noted, Part, Scan, Txn, Visitor, Walk};
+use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::zoo::{self, Bug};
 use crate::{index, key};
+use plait_base::Seqno;
 use plait_base::rare::{self, Site};
-use plait_base::{Bytes, Seqno, Slot};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Maximum number of absent keys that a transaction certifies in one table.
-const MISSED_MAX: usize = 100_000;
 /// A scan that will read its whole range locks the rest at once after this many keys. Otherwise each write ahead of it
 /// would make it begin again.
-const STEPWISE_MAX: u64 = 1_000;
+const STEPWISE_MAX: usize = 1_000;
 
 /// Tells whether the bytes of a row meet the conditions of a scan.
 pub type Matcher<'a> = dyn FnMut(&[u8]) -> bool + 'a;
@@ -45,8 +37,8 @@ struct Rules {
     mode: LockMode,
     /// True if the gaps and all rows of the range are locked, and not only the rows that match.
     gaps: bool,
-    /// True if the whole range is certified.
-    certified: bool,
+    /// True if the scan must tell the keys of its rows.
+    lists_rows: bool,
 }
 
 /// What one call of a scan has found.
@@ -62,8 +54,8 @@ struct Trail {
     newest: Seqno,
     /// The key and the seqno of a row that is too new.
     lost: Option<(Vec<u8>, Seqno)>,
-    /// The seqno and the key of the newest row that is too new, but does not match.
-    passed: Option<(Seqno, Vec<u8>)>,
+    /// True if a row meets the conditions of `FOR UPDATE`.
+    has_match: bool,
     has_own_entry: bool,
     ended: Walk,
 }
@@ -100,13 +92,11 @@ impl Scan {
             && self.index.is_some_and(|at| is_unique_value(&self.info.def.indexes[at], &self.from))
     }
 
-    /// The purpose of the scan's locks. A write without a key would conflict with every other write to its table, so it
-    /// certifies only the rows that it goes on to write.
-    fn purpose(&self, rules: Rules) -> Option<LockPurpose> {
+    fn purpose(&self, locking: Locking) -> Option<LockPurpose> {
         let is_whole = self.from.is_empty() && self.to.is_none();
-        match rules.locking.purpose() {
-            _ if self.foreign => None,
-            Some(LockPurpose::Write) if is_whole && !rules.certified => None,
+        match locking.purpose() {
+            _ if self.foreign => Some(LockPurpose::Foreign),
+            Some(LockPurpose::Write) if is_whole => Some(LockPurpose::Scan),
             purpose => purpose,
         }
     }
@@ -141,15 +131,6 @@ impl Txn {
         if asked == Locking::None { self.plain_reads } else { asked }
     }
 
-    fn rules(&self, locking: Locking, mode: LockMode, foreign: bool) -> Rules {
-        let certified = match self.isolation {
-            Isolation::ReadCommitted => foreign,
-            Isolation::RepeatableRead => locking.is_clause(),
-            Isolation::Serializable => true,
-        };
-        Rules { locking, mode, gaps: self.isolation != Isolation::ReadCommitted, certified }
-    }
-
     /// Reads a row by its key for a purpose that locks it. The transaction has not written that key.
     pub(super) fn look_locking<'s>(
         &mut self,
@@ -159,19 +140,22 @@ impl Txn {
         (locking, mode): (Locking, LockMode),
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
         let row = self.newest(store, info, key, mode)?;
-        let certified = self.rules(locking, mode, false).certified;
-        if certified || locking.is_clause() && row.is_some() {
-            self.note_read(info, key);
-        } else {
-            self.unlocked.key(info.id, key);
+        self.was_firm = self.is_firm;
+        if locking.is_clause() && !self.records_locks(info) {
+            self.certify(info, LockedKeys::key((info.id, None), Guard::Read, key));
         }
-        if locking == Locking::ForUpdate && (certified || row.is_some()) {
-            self.note_locked(info.id, key);
+
+        if row.is_some() || locking == Locking::ForUpdate && self.isolation != Isolation::ReadCommitted {
+            self.queued.lock(info.id, key, mode);
         }
-        if row.is_none() {
-            self.lock_absent(store, info, key, mode);
-            if !certified && !locking.is_clause() {
-                self.note_missed(info, with_values(None, key));
+        match row {
+            Some(_) if locking == Locking::ForUpdate => self.note_firm(info),
+            Some(_) => {}
+            None => {
+                self.lock_absent(store, info, None, key, mode);
+                if !locking.is_clause() {
+                    self.note_missed(info, None, KeyRange::between(key, key));
+                }
             }
         }
         Ok(row)
@@ -197,24 +181,36 @@ impl Txn {
         Ok(info.row(entry.newest))
     }
 
-    /// Requests the gap in which a primary key would be.
-    pub(super) fn lock_absent(&mut self, store: &Store, info: &TableInfo, key: &[u8], mode: LockMode) {
-        let (keys, keep) = (KeyRange::between(key, key), self.locks_gaps());
-        self.certified.has_unlocked_reads |= !keep;
-        self.want((info.id, None), Wanted::Searched { keys, rows: None, mode, backwards: false, keep });
+    /// Requests the gap in which a primary key or a unique value would be.
+    pub(super) fn lock_absent(
+        &mut self,
+        store: &Store,
+        info: &TableInfo,
+        index: Option<usize>,
+        key: &[u8],
+        mode: LockMode,
+    ) {
+        let end = if index.is_none() { key::after(key) } else { key::past(key) };
+        let (keys, keep) = (KeyRange { from: key.to_vec(), to: Some(end.clone()) }, self.locks_gaps());
+        self.want((info.id, index), Wanted::Searched { keys, rows: None, mode, backwards: false, keep });
         if keep {
-            self.lock_gap_below(store, info, None, key);
-            self.lock_gap_above(store, info, None, &key::after(key));
+            self.lock_gap_below(store, info, index, key);
+            self.lock_gap_above(store, info, index, &end);
         }
     }
 
     /// Tells that the row of the last [`look`](Txn::look) does not match. At `READ COMMITTED` it is not certified,
     /// and a write does not keep its lock.
     pub fn pass_over(&mut self, info: &TableInfo, key: &[u8], locking: Locking) {
-        if self.isolation != Isolation::ReadCommitted || locking.mode().is_none() {
+        let is_own = self.has_inserted((info.id, None), key);
+        if locking.mode().is_none() || is_own {
             return;
         }
-        self.certified.has_unlocked_reads = true;
+        self.is_firm = self.was_firm;
+        if self.isolation != Isolation::ReadCommitted {
+            return;
+        }
+
         if let Some(request) = self.requests.last_mut().filter(|it| it.space == (info.id, None))
             && let Wanted::Key { key: locked, keep, .. } = &mut request.wanted
             && **locked == *key
@@ -222,15 +218,7 @@ impl Txn {
             *keep = locking.is_clause();
             request.purpose = None;
         }
-        self.locked.pop_if(|last| (last.0, &*last.1) == (info.id, key));
-        if self
-            .noted
-            .pop_if(|last| last.0 == info.id && matches!(&last.1, Noted::Key(it) if it == key))
-            .is_some()
-        {
-            self.tables.get_mut(&info.id).expect("what was read has its part").reads.remove(key);
-            self.unlocked.key(info.id, key);
-        }
+        self.queued.unlock(info.id, key);
     }
 
     /// Like [`walk`](Txn::walk), for a caller that wants only some of the rows. `each` still gets all of them. A locking
@@ -251,56 +239,65 @@ impl Txn {
                 Some(_) => self.walk_places(store, scan, at, budget, each),
             };
         };
-        let (rules, table) = (self.rules(locking, mode, scan.foreign), self.unaltered(store, &scan.info)?);
+        let (info, table) = (Arc::clone(&scan.info), self.unaltered(store, &scan.info)?);
+        let is_read = locking.is_clause() && !self.records_locks(&info);
+        let gaps = self.isolation != Isolation::ReadCommitted;
+        let rules = Rules { locking, mode, gaps, lists_rows: is_read || self.queued.wants(mode) };
         let before = *budget;
         let trail = self.visit(table, scan, rules, budget, matches, each);
 
-        let purpose = scan.purpose(rules);
+        let purpose = scan.purpose(locking);
         self.locking_for(purpose, |txn| txn.lock_trail(store, scan, rules, &trail));
-        let locks_range = purpose.is_some() && rules.gaps && !scan.is_fulltext();
-        self.certified.has_unlocked_reads |= !rules.certified && !locks_range;
-        if let Some((seqno, key)) = &trail.passed {
-            self.certified.follow(*seqno, scan.info.id, key);
-        }
-
-        let was_short = scan.looked <= STEPWISE_MAX;
+        let stepwise_max = rare::size("stepwise locks", STEPWISE_MAX) as u64;
+        let was_short = scan.looked <= stepwise_max;
         scan.looked += u64::from(before - *budget);
         let is_long = was_short
             && trail.ended != Walk::End
-            && (scan.looked > STEPWISE_MAX || rare::forced(Site::ScanLocksRest));
+            && (scan.looked > stepwise_max || rare::forced(Site::ScanLocksRest));
         if is_long && scan.goes_to_end && rules.gaps && scan.index.is_none() {
             let rest = scan.stretch(trail.last.as_deref(), None);
             self.locking_for(purpose, |txn| txn.lock_searched(scan, rest.clone(), Some(rest), rules.mode));
         }
+
         self.rows_in_runs[0] += trail.run;
         self.rest_on(trail.newest);
         if let Some((key, winner)) = &trail.lost {
-            return Err(self.lost(&scan.info, key, *winner));
+            return Err(self.lost(&info, key, *winner));
+        }
+        if trail.has_match {
+            self.note_firm(&info);
         }
         for key in &trail.read {
-            match (rules.certified, scan.index) {
-                (true, None) => {}
-                (true, Some(_)) => self.note_read(&scan.info, key),
-                (false, _) if locking.is_clause() => self.note_read(&scan.info, key),
-                (false, Some(_)) => self.unlocked.key(scan.info.id, key),
-                (false, None) => {}
-            }
-            if locking == Locking::ForUpdate {
-                self.note_locked(scan.info.id, key);
+            self.queued.lock(info.id, key, mode);
+            if is_read && (scan.index.is_some() || !gaps) {
+                self.certify(&info, LockedKeys::key((info.id, None), Guard::Read, key));
             }
         }
-        scan.has_found |= !trail.rows.is_empty();
-        scan.last = trail.last.or(scan.last.take());
-        self.walked(scan, trail.ended, rules.certified);
 
+        scan.has_found |= !trail.rows.is_empty();
         scan.has_own_entry |= trail.has_own_entry;
-        let has_missed = !scan.has_found && scan.is_equality() && !locking.is_clause();
-        // On one node, a rival that inserts and searches likewise would wait for that entry.
-        let seeks_rivals = scan.has_own_entry && purpose.is_some();
-        if trail.ended == Walk::End && !rules.certified && (has_missed || seeks_rivals) {
-            self.note_missed(&scan.info, (scan.index, scan.from.clone(), scan.to.clone()));
-        }
+        scan.last = trail.last.or(scan.last.take());
+        self.searched(store, scan, trail.ended, is_read && gaps);
         Ok(trail.ended)
+    }
+
+    /// Makes certification check the range of a locking scan, where no lock on its gaps does that.
+    fn searched(&mut self, store: &Store, scan: &Scan, ended: Walk, is_read: bool) {
+        let (info, space) = (&scan.info, (scan.info.id, scan.index));
+        let Some(keys) = scan.walked(ended) else { return };
+
+        // The scan has seen that no newer row matches.
+        if scan.foreign || is_read {
+            self.certify_since(info, LockedKeys::range(space, Guard::Read, &keys), store.applied());
+        } else if scan.is_fulltext() && self.locks_gaps() {
+            self.certify_since(info, LockedKeys::range(space, Guard::Searched, &keys), store.applied());
+        } else if ended == Walk::End {
+            let has_missed = !scan.has_found && scan.is_equality() && !self.locking(scan.locking).is_clause();
+            // On one node, a rival that inserts and searches likewise would wait for the scan's own entry.
+            if has_missed || scan.has_own_entry {
+                self.note_missed(info, scan.index, keys);
+            }
+        }
     }
 
     /// Gives the next rows of a locking scan to the visitor.
@@ -323,7 +320,7 @@ impl Txn {
             last: None,
             newest,
             lost: None,
-            passed: None,
+            has_match: false,
             has_own_entry: false,
             ended: Walk::End,
         };
@@ -364,11 +361,8 @@ impl Txn {
                 is_row = row.is_some();
                 if versions.newest.seqno > at && (is_row || !zoo::on(Bug::NewRowPassedOver)) {
                     let new = info.row(versions.newest).filter(|_| here(Some(versions.newest)));
-                    let mut both = row.iter().chain(&new);
-                    if rules.certified && def.is_none() || both.any(|row| rules.certified || matches(row)) {
+                    if row.iter().chain(&new).any(|row| matches(row)) {
                         trail.lost = Some((key.to_vec(), versions.newest.seqno));
-                    } else if rules.gaps {
-                        trail.passed = trail.passed.max(Some((versions.newest.seqno, key.to_vec())));
                     }
                     (is_row, row) = (new.is_some(), None);
                 }
@@ -382,7 +376,10 @@ impl Txn {
                 break;
             }
             let Some(row) = row else { continue };
-            if keep && write.is_none() && (def.is_some() || rules.locking.is_clause()) {
+            if keep && rules.locking == Locking::ForUpdate && !self.is_firm && !trail.has_match {
+                trail.has_match = !rules.gaps || matches(&row);
+            }
+            if keep && write.is_none() && rules.lists_rows {
                 trail.read.push(key.to_vec());
             }
             if each(key, &row).is_break() {
@@ -458,7 +455,10 @@ impl Txn {
     /// Requests an entry and its row. As in MariaDB, those of a secondary index stay locked even if they do not match.
     fn lock_entry(&mut self, scan: &Scan, entry: &[u8], mode: LockMode, keep: bool) {
         let keep = keep || scan.index.is_some();
-        self.want((scan.info.id, scan.index), Wanted::Key { key: scan.lock_key(entry).into(), mode, keep });
+        // Whatever conflicts with a shared lock on the entry conflicts with that on its row too.
+        let wanted = Wanted::Key { key: scan.lock_key(entry).into(), mode, keep };
+        let purpose = self.purpose.filter(|_| mode.is_exclusive() || scan.index.is_none());
+        self.locking_for(purpose, |txn| txn.want((scan.info.id, scan.index), wanted));
         self.want((scan.info.id, None), Wanted::Key { key: scan.row_key(entry).into(), mode, keep });
     }
 
@@ -504,52 +504,13 @@ impl Txn {
         }
     }
 
-    /// Makes certification check that no row has entered a range.
-    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, missed: Missed) {
-        if self.galera || !self.lists_locks || zoo::on(Bug::MissedKeyNotCertified) {
-            return;
-        }
-        let at = self.seen_by_writes();
-        let part = self.part(info);
-        if part.missed.len() < MISSED_MAX && !part.missed.contains_key(&missed) {
-            part.missed.insert(missed.clone(), at);
-            self.noted.push((info.id, Noted::Missed(missed)));
+    /// Makes certification check that no row has entered a range, if the isolation level locks no gaps.
+    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, index: Option<usize>, keys: KeyRange) {
+        let is_needed = self.isolation == Isolation::ReadCommitted && self.records_locks(info);
+        if is_needed && !zoo::on(Bug::MissedKeyNotCertified) {
+            self.certify(info, LockedKeys::range((info.id, index), Guard::Searched, &keys));
         }
     }
-
-    /// Prepares the commit at `READ COMMITTED`, where this node's other transactions may insert what a write did not
-    /// find. Such keys are no longer certified. `is_local` tells whether an operation came from this node.
-    pub fn allow_local_inserts(&mut self, store: &Store, is_local: impl Fn(Seqno) -> bool) {
-        if self.isolation != Isolation::ReadCommitted {
-            return;
-        }
-        for (id, part) in &mut self.tables {
-            let version = part.info.schema_version;
-            let Some(table) = store.tables.get(id).filter(|it| it.info().schema_version == version) else {
-                continue;
-            };
-            part.missed.retain(|missed, read_at| {
-                if table.changed <= *read_at {
-                    return true;
-                }
-                let ranges = vec![missed_range(0, missed.clone(), *read_at)];
-                let set = WriteSet { tables: vec![(*id, version)], ranges, ..WriteSet::default() };
-                let verdict =
-                    store.certify_range(&set, &set.ranges[0], &mut None, Slot::ALL[0], &mut { u32::MAX });
-                !matches!(verdict, Some(Err(Error::Conflict { winner, .. })) if is_local(winner))
-            });
-        }
-    }
-}
-
-/// The range in which certification looks for a row that a write did not find.
-pub(super) fn missed_range(table: usize, (index, from, to): Missed, read_at: Seqno) -> ReadRange {
-    ReadRange { table, index, from: from.into(), to: to.map(Bytes::from), read_at }
-}
-
-/// The keys of an index that begin with these encoded values.
-pub(super) fn with_values(index: Option<usize>, values: &[u8]) -> Missed {
-    (index, values.to_vec(), Some(key::past(values)))
 }
 
 impl Trail {

@@ -7,13 +7,15 @@
 //! index it is only the unique value, so two rows with that value want the same lock.
 //! Not here: who holds what, and who waits (the SQL crate).
 
+use crate::conflicts::LockMode;
 use crate::definition::IndexDef;
 use crate::key::Key;
 use crate::store::Store;
 use crate::table::{TableId, TableInfo};
 use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
-use crate::{index, key, row};
+use crate::{index, key};
+use plait_base::rare;
 use std::ops::Bound;
 
 /// Maximum number of deleted keys that the search for the end of a gap passes over.
@@ -32,7 +34,7 @@ pub enum Locking {
     /// The search of an UPDATE. At `READ COMMITTED` it waits only for rows that match.
     Update,
     Delete,
-    /// `FOR SHARE` and `FOR UPDATE`. Such reads are certified.
+    /// `FOR SHARE` and `FOR UPDATE`.
     ForShare,
     ForUpdate,
 }
@@ -48,7 +50,8 @@ impl Locking {
         match self {
             Locking::None | Locking::Skipping => None,
             Locking::Source | Locking::ForShare => Some(LockMode::Shared),
-            Locking::Update | Locking::Delete | Locking::ForUpdate => Some(LockMode::Exclusive),
+            Locking::Update | Locking::Delete => Some(LockMode::Update),
+            Locking::ForUpdate => Some(LockMode::Exclusive),
         }
     }
 
@@ -77,23 +80,10 @@ pub enum LockPurpose {
     Source,
     /// A statement has looked at these keys to write them.
     Write,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LockMode {
-    Shared,
-    /// The lock of an addition that goes into the log as a statement. Several additions can have it at once.
-    Adding,
-    Exclusive,
-    /// The exclusive lock of a key that does not exist yet. It also waits for the locks on its gap.
-    Inserting,
-}
-
-impl LockMode {
-    /// Returns whether two transactions can hold one key in these modes.
-    pub fn allows(self, other: LockMode) -> bool {
-        self == other && matches!(self, LockMode::Shared | LockMode::Adding)
-    }
+    /// The same, in a search without a key.
+    Scan,
+    /// A foreign key has looked for a parent or for children.
+    Foreign,
 }
 
 /// A table, and the position of a secondary index; `None` means the primary index.
@@ -132,26 +122,14 @@ pub struct LockRequest {
 /// A request without `keep` waits like any other, but leaves no lock.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Wanted {
-    Key {
-        key: Key,
-        mode: LockMode,
-        keep: bool,
-    },
+    /// The lock of a table has the empty key of its primary index.
+    Key { key: Key, mode: LockMode, keep: bool },
     /// Keys that a search has passed. It waits for the inserts of others among them, and keeps out later ones. `rows`
     /// reaches from the first to the last row that it found there.
-    Searched {
-        keys: KeyRange,
-        rows: Option<KeyRange>,
-        mode: LockMode,
-        backwards: bool,
-        keep: bool,
-    },
+    Searched { keys: KeyRange, rows: Option<KeyRange>, mode: LockMode, backwards: bool, keep: bool },
     /// The rest of a gap, `below` or above the keys of a search. It ends at the nearest insert that is not committed, and
     /// never waits.
-    Gap {
-        keys: KeyRange,
-        below: bool,
-    },
+    Gap { keys: KeyRange, below: bool },
 }
 
 /// How far writes were undone. Their inserts need no locks any more.
@@ -162,13 +140,13 @@ pub enum Undone {
 }
 
 /// The key under which an entry of a secondary index is locked.
-pub(super) fn lock_key<'e>(def: &IndexDef, entry: &'e [u8]) -> &'e [u8] {
+pub(crate) fn lock_key<'e>(def: &IndexDef, entry: &'e [u8]) -> &'e [u8] {
     let place = index::split(def, entry).0;
     if is_unique_value(def, place) { place } else { entry }
 }
 
 /// Returns whether only one row can have these encoded values in the index.
-pub(super) fn is_unique_value(def: &IndexDef, place: &[u8]) -> bool {
+pub(crate) fn is_unique_value(def: &IndexDef, place: &[u8]) -> bool {
     def.unique && key::length(place, def.parts.len()) == Some(place.len()) && !key::has_null(place)
 }
 
@@ -202,10 +180,34 @@ impl Txn {
     }
 
     pub(super) fn want(&mut self, space: KeySpace, wanted: Wanted) {
+        if !self.lists_locks {
+            return;
+        }
+        if let Wanted::Key { mode, .. } | Wanted::Searched { mode, .. } = wanted {
+            self.intend(space.0, mode.intention());
+        }
+
         let request = LockRequest { space, wanted, purpose: self.purpose };
-        if self.lists_locks && self.requests.last() != Some(&request) {
+        if self.requests.last() != Some(&request) {
             self.requests.push(request);
         }
+    }
+
+    /// Requests an intention lock, unless the statement has one that is as strong.
+    pub(super) fn intend(&mut self, table: TableId, mode: LockMode) {
+        match self.used.iter_mut().find(|(used, _)| *used == table) {
+            Some((_, intention)) if *intention >= Some(mode) => return,
+            Some((_, intention)) => *intention = Some(mode),
+            None => self.used.push((table, Some(mode))),
+        }
+        if !zoo::on(Bug::IntentionNotTaken) {
+            self.request_table(table, mode);
+        }
+    }
+
+    pub(crate) fn request_table(&mut self, table: TableId, mode: LockMode) {
+        let wanted = Wanted::Key { key: Key::from(&[][..]), mode, keep: true };
+        self.requests.push(LockRequest { space: (table, None), wanted, purpose: Some(LockPurpose::Write) });
     }
 
     /// Runs `work`, and gives its requests this purpose.
@@ -225,7 +227,8 @@ impl Txn {
         self.isolation != Isolation::ReadCommitted && !zoo::on(Bug::GapNotLocked)
     }
 
-    /// Requests the locks for the index entries of a row that changes from `before` to `now`. `base` is the committed row.
+    /// Requests the locks for the index entries of a row that changes from `before` to `now`. `base` is the committed row,
+    /// unless that is `before`.
     pub(super) fn lock_entries(
         &mut self,
         info: &TableInfo,
@@ -235,17 +238,15 @@ impl Txn {
         if !self.lists_locks {
             return;
         }
-        for (at, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| !def.fulltext) {
-            let same = |a, b| def.parts.iter().all(|it| row::cell(a, it.column) == row::cell(b, it.column));
-            if before.zip(now).is_some_and(|(before, now)| same(before, now)) {
-                continue;
+        for (at, def, [old, new]) in index::moves(info, key, before, now) {
+            let space = (info.id, Some(at));
+            let committed = base.map(|row| index::entry(index::place_of(info, def, row).0, key));
+            // The write-set's row stands for the lock on the entry that it removes.
+            if let Some(old) = old {
+                self.locking_for(None, |txn| txn.lock(space, lock_key(def, &old), LockMode::Exclusive));
             }
-            let entry = |row| index::entry(index::place_of(info, def, row).0, key);
-            if let Some(before) = before {
-                self.lock((info.id, Some(at)), lock_key(def, &entry(before)), LockMode::Exclusive);
-            }
-            if let Some(now) = now.filter(|now| !base.is_some_and(|base| same(base, now))) {
-                self.lock((info.id, Some(at)), lock_key(def, &entry(now)), LockMode::Inserting);
+            if let Some(new) = new.filter(|new| Some(new) != committed.as_ref()) {
+                self.lock(space, lock_key(def, &new), LockMode::Insert);
             }
         }
     }
@@ -303,7 +304,7 @@ impl Txn {
             let outwards = std::iter::from_fn(|| if below { keys.next_back() } else { keys.next() });
             outwards
                 .enumerate()
-                .find(|(n, (_, exists))| *exists || *n == DELETED_MAX)
+                .find(|(n, (_, exists))| *exists || *n == rare::size("deleted keys", DELETED_MAX))
                 .map(|(_, (key, _))| key)
         }
         let side = match below {

@@ -6,17 +6,17 @@
 //! A certified read through an index is certified twice. Each row is certified by its key, because the
 //! row may change or leave the range. The range is certified because new rows may enter it.
 
+use crate::conflicts::LockMode;
 use crate::definition::{IndexDef, IndexPart};
 use crate::error::Error;
 use crate::fulltext::large::unindexed;
 use crate::index::stands;
-use crate::op::LockKind;
 use crate::store::Store;
 use crate::table::TableInfo;
-use crate::txn::held::LockedKeys;
-use crate::txn::locks::{KeyRange, LockMode, LockPurpose, Locking, Undone};
+use crate::txn::held::{Guard, LockedKeys};
+use crate::txn::locks::{LockPurpose, Undone, lock_key};
 use crate::txn::scan::{Ahead, earlier};
-use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
+use crate::txn::{Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
 use crate::{index, key};
 use plait_base::Seqno;
@@ -88,7 +88,6 @@ impl Txn {
         let n = scan.index.expect("the caller looked");
         let def = &info.def.indexes[n];
         let table = self.unaltered(store, &info)?;
-        let certified = self.isolation == Isolation::Serializable;
         let (part, rest) = (self.tables.get(&info.id), scan.rest());
         let mut theirs = Ahead::new(rest.map(|rest| table.indexes[n].entries.keys(rest)), scan.backwards);
         let mut own = Ahead::new(
@@ -140,15 +139,12 @@ impl Txn {
         let last = last.map(<[u8]>::to_vec);
         self.rest_on(newest);
         for key in &read {
-            match certified {
-                true => self.note_read(&info, key),
-                false => self.unlocked.key(info.id, key),
-            }
+            self.note_read(&info, key);
         }
         if last.is_some() {
             scan.last = last;
         }
-        self.walked(scan, ended, certified);
+        self.walked(scan, ended);
         Ok(ended)
     }
 
@@ -215,31 +211,24 @@ impl Txn {
         Ok(rivals)
     }
 
-    /// Records the unique values that one of the transaction's own rows gives up. They count as read, because it has found
-    /// them free, and they have been locked since `locked_at`.
-    pub(super) fn note_vacated(
+    /// Records the locks that a write-set's row would no longer show after a further write of it: on the entries that the
+    /// transaction has added and now removes, and on those that it has removed and now restores. It has had them since `locked_at`.
+    pub(super) fn hold_passing_entries(
         &mut self,
-        info: &Arc<TableInfo>,
-        before: &[u8],
-        now: Option<&[u8]>,
+        info: &TableInfo,
+        key: &[u8],
+        [base, before, now]: [Option<&[u8]>; 3],
         locked_at: Seqno,
     ) {
-        for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
-            let (value, is_null) = index::place_of(info, def, before);
-            if is_null || now.is_some_and(|row| index::place_of(info, def, row).0 == value) {
-                continue;
-            }
+        for (at, def, [old, new]) in index::moves(info, key, before, now) {
+            let committed = base.map(|row| index::entry(index::place_of(info, def, row).0, key));
+            let removed = old.filter(|old| Some(old) != committed.as_ref()).map(|it| (it, LockMode::Insert));
+            let restored = new.filter(|new| def.unique && Some(new) == committed.as_ref());
 
-            let keys = KeyRange { to: Some(key::past(&value)), from: value };
-            if self.lists_locks {
-                let locked = LockedKeys::range((info.id, Some(n)), LockKind::Exclusive, &keys);
-                self.certified.held.add(locked, locked_at, LockPurpose::Write);
+            for (entry, mode) in removed.into_iter().chain(restored.map(|it| (it, LockMode::Exclusive))) {
+                let keys = LockedKeys::key((info.id, Some(at)), Guard::Lock(mode), lock_key(def, &entry));
+                self.held.add(keys, locked_at, LockPurpose::Write);
             }
-
-            let mut lookup = Scan::through(Arc::clone(info), n, keys.from, keys.to, false);
-            // This statement has not looked at newer rows with that value.
-            lookup.locking = Locking::Skipping;
-            self.walked(&lookup, Walk::End, self.isolation == Isolation::Serializable);
         }
     }
 

@@ -1,10 +1,10 @@
 //! Savepoints of a transaction.
 
+use crate::conflicts::LockMode;
 use crate::error::Error;
-use crate::op::LockKind;
 use crate::table::TableId;
 use crate::txn::Txn;
-use crate::txn::held::LockedKeys;
+use crate::txn::held::{Guard, LockedKeys};
 use crate::txn::locks::{LockPurpose, Undone};
 use crate::zoo::{self, Bug};
 
@@ -35,6 +35,7 @@ impl Txn {
     /// Forgets all reads and writes of a table that is about to be dropped. The savepoints stay.
     pub fn discard(&mut self, table: TableId) {
         self.tables.remove(&table);
+        self.held.remove(|keys, _| keys.space.0 == table);
 
         for (_, length, _) in &mut self.savepoints {
             *length = self.undo[..*length].iter().filter(|(other, ..)| *other != table).count();
@@ -102,8 +103,8 @@ impl Txn {
             let write = &part.writes[key];
 
             if self.lists_locks && before.is_none() && write.base.is_some() {
-                let row = LockedKeys::key((*table, None), LockKind::Exclusive, key);
-                self.certified.held.add(row, write.locked_at, LockPurpose::Write);
+                let row = LockedKeys::key((*table, None), Guard::Lock(LockMode::Update), key);
+                self.held.add(row, write.locked_at, LockPurpose::Write);
             }
             if self.unlocked.is_complete() {
                 self.unlocked.undone(&part.info, key, write.now.as_deref());

@@ -5,24 +5,21 @@
 //! the certified range ends at the last visited row.
 //! Not here: scans that lock (`locking`).
 
+use crate::conflicts::LockMode;
 use crate::error::Error;
 use crate::key;
 use crate::packed::{self, Bounds};
 use crate::store::Store;
 use crate::table::TableInfo;
-use crate::txn::locks::Locking;
-use crate::txn::{Isolation, Noted, Range, Txn, Write};
+use crate::txn::held::LockedKeys;
+use crate::txn::locks::{KeyRange, Locking};
+use crate::txn::{Isolation, Txn, Write};
 use plait_base::Seqno;
-use plait_base::rare::{self, Site};
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::collections::btree_map;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
-
-/// Maximum number of ranges per table that are certified individually. Above this limit, the enclosing range
-/// is certified instead.
-const READ_RANGES_MAX: usize = 1_000;
 
 /// A cursor over a range of keys. It lets a scan resume in the next slice of work.
 #[derive(Debug, Clone)]
@@ -113,6 +110,17 @@ impl Scan {
         (!empty).then_some((from, to.map_or(Bound::Unbounded, Bound::Excluded)))
     }
 
+    /// The keys that the scan has passed so far. One that yields is never resumed if its rows satisfy a LIMIT.
+    pub(super) fn walked(&self, ended: Walk) -> Option<KeyRange> {
+        let (from, to) = match (ended, &self.last) {
+            (Walk::Yield, None) => return None,
+            (Walk::Yield | Walk::Stopped, Some(last)) if self.backwards => (last.clone(), self.to.clone()),
+            (Walk::Yield | Walk::Stopped, Some(last)) => (self.from.clone(), Some(key::after(last))),
+            _ => (self.from.clone(), self.to.clone()),
+        };
+        Some(KeyRange { from, to })
+    }
+
     pub fn info(&self) -> &Arc<TableInfo> {
         &self.info
     }
@@ -185,55 +193,22 @@ impl Txn {
         if seen.is_some() {
             scan.last = seen;
         }
-        self.walked(scan, ended, self.isolation == Isolation::Serializable);
+        self.walked(scan, ended);
         Ok(ended)
     }
 
-    /// Records the scanned part of a range, for certification or for snapshot extension.
-    pub(super) fn walked(&mut self, scan: &Scan, ended: Walk, certified: bool) {
-        if !certified && !self.unlocked.is_complete() {
-            return;
-        }
-        // A scan that yields is never resumed if its rows so far satisfy a LIMIT.
-        let (from, to) = match (ended, &scan.last) {
-            (Walk::Yield, None) => return,
-            (Walk::Yield | Walk::Stopped, Some(last)) if scan.backwards => (last.clone(), scan.to.clone()),
-            (Walk::Yield | Walk::Stopped, Some(last)) => (scan.from.clone(), Some(key::after(last))),
-            _ => (scan.from.clone(), scan.to.clone()),
-        };
-        if certified {
-            self.note_range(scan, from, to);
-        } else if self.locking(scan.locking).mode().is_some() {
-            // A locking scan has seen that no newer row matches.
-            self.unlocked.range_until((scan.info.id, scan.index, from, to, self.current));
-        } else {
-            self.unlocked.range(scan.info.id, scan.index, from, to);
-        }
-    }
+    /// Records the scanned part of a range that is not locked: for certification, or for moving the snapshot.
+    pub(super) fn walked(&mut self, scan: &Scan, ended: Walk) {
+        let is_certified = self.isolation == Isolation::Serializable;
+        let is_wanted = is_certified || self.unlocked.is_complete();
+        let Some(keys) = is_wanted.then(|| scan.walked(ended)).flatten() else { return };
 
-    /// Marks the scanned range for certification.
-    pub(super) fn note_range(&mut self, scan: &Scan, from: Vec<u8>, to: Option<Vec<u8>>) {
-        let read_at = self.seen_by_writes();
-        let Scan { index, foreign, .. } = *scan;
-        let range = Range { index, from, to, read_at, foreign };
-        let part = self.part(&scan.info);
-        if let Some(last) = part.ranges.last_mut()
-            && (last.index, last.read_at, last.foreign) == (index, read_at, foreign)
-            && (last.from == range.from || (scan.backwards && last.to == range.to))
-        {
-            // An interrupted scan was resumed, so extend the range already recorded for it.
-            last.to = last.to.take().zip(range.to).map(|(a, b)| a.max(b));
-            last.from = range.from.min(std::mem::take(&mut last.from));
-            return;
-        }
-        if !part.ranges.contains(&range) {
-            part.ranges.push(range);
-            if part.ranges.len() > READ_RANGES_MAX || rare::forced(Site::ReadRangesMerged) {
-                part.coarsen();
-                self.noted.retain(|(_, read)| matches!(read, Noted::Missed(_)));
-            } else {
-                self.noted.push((scan.info.id, Noted::Range));
-            }
+        if is_certified {
+            let mode = if scan.index.is_some() { LockMode::Gap } else { LockMode::Shared };
+            let guard = self.guard_of_read(&scan.info, mode);
+            self.certify(&scan.info, LockedKeys::range((scan.info.id, scan.index), guard, &keys));
+        } else {
+            self.unlocked.range(scan.info.id, scan.index, keys.from, keys.to);
         }
     }
 }

@@ -2,11 +2,12 @@
 //! commit.
 
 use crate::apply::{PRIMARY, duplicate};
+use crate::conflicts::LockMode;
 use crate::error::Error;
 use crate::store::Store;
 use crate::table::TableInfo;
-use crate::txn::locking::with_values;
-use crate::txn::locks::LockMode;
+use crate::txn::held::{Guard, LockedKeys};
+use crate::txn::locks::KeyRange;
 use crate::txn::{Found, Isolation, Txn, Write, entry};
 use crate::value::Value;
 use crate::{key, row};
@@ -23,10 +24,10 @@ impl Txn {
     /// Reads and locks the row that an update or a delete of `key` would change. If there is none, its gap is locked and
     /// its absence is certified. Reports a conflict if the row is newer than what the statement sees.
     pub fn find(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Result<Found, Error> {
-        let found = self.occupant(store, info, key, LockMode::Exclusive)?;
+        let found = self.occupant(store, info, key, LockMode::Update)?;
         if found.row.is_none() && !found.own {
-            self.lock_absent(store, info, key, LockMode::Exclusive);
-            self.note_missed(info, with_values(None, key));
+            self.lock_absent(store, info, None, key, LockMode::Update);
+            self.note_missed(info, None, KeyRange::between(key, key));
         }
         Ok(found)
     }
@@ -43,12 +44,17 @@ impl Txn {
             return Ok(Found { row: write.now.clone(), own: true });
         }
         let row = self.newest(store, info, key, mode)?.map(Cow::into_owned);
-        if self.isolation == Isolation::Serializable {
+        if self.isolation == Isolation::Serializable && !self.records_locks(info) {
             self.note_read(info, key);
         }
-        // Track a missing row as a read, because the statement's result depends on the row being absent.
         if row.is_none() {
+            // Track a missing row as a read, because the statement's result depends on the row being absent.
             self.unlocked.key(info.id, key);
+        } else {
+            self.queued.lock(info.id, key, mode);
+        }
+        if row.is_some() && mode.is_exclusive() {
+            self.note_firm(info);
         }
         Ok(Found { row, own: false })
     }
@@ -61,9 +67,12 @@ impl Txn {
         key: &[u8],
         mode: LockMode,
     ) -> Result<Found, Error> {
+        if self.lists_locks {
+            self.intend(info.id, LockMode::IntentionExclusive);
+        }
         let found = self.occupant(store, info, key, mode)?;
         if found.row.is_none() && !found.own {
-            self.lock((info.id, None), key, LockMode::Inserting);
+            self.lock((info.id, None), key, LockMode::Insert);
         }
         Ok(found)
     }
@@ -92,28 +101,24 @@ impl Txn {
                 store.admit_growth(info.name(), (self.growth() + new).saturating_sub(old))?;
             }
         }
-        let (id, at, galera) = (info.id, self.seen_by_writes(), self.galera);
+        let (id, read_at) = (info.id, self.seen_by_writes());
         // Stop tracking the read of this key only if the current statement made it. Earlier reads must stay tracked,
         // because this statement may still be undone.
         if self.unlocked.len().0 > self.unlocked_at_mark.0 {
             self.unlocked.written(id, &key);
         }
-        if found.own {
-            let locked_at = self.renew_lock(store, info, &key);
-            if let Some(before) = &found.row {
-                self.note_vacated(info, before, now.as_deref(), locked_at);
-            }
-        }
         let base = self.tables.get(&id).filter(|_| found.own).and_then(|part| part.writes[&key].base.clone());
-        self.lock_entries(
-            info,
-            &key,
-            [
-                base.as_deref().or(found.row.as_deref().filter(|_| !found.own)),
-                found.row.as_deref(),
-                now.as_deref(),
-            ],
-        );
+        let rows = [base.as_deref(), found.row.as_deref(), now.as_deref()];
+        if found.own && self.records_locks(info) {
+            let locked_at = self.renew_lock(store, info, &key);
+            self.hold_passing_entries(info, &key, rows, locked_at);
+            self.note_firm(info);
+        }
+        // Only a foreign key can tell this mode from the one that the row has already.
+        if now.is_none() && !store.referrers(info.name()).is_empty() {
+            self.lock((id, None), &key, LockMode::Exclusive);
+        }
+        self.lock_entries(info, &key, rows);
         self.replaced_bytes += found.row.as_ref().filter(|_| !found.own).map_or(0, |row| row.len() as u64);
         let part = self.part(info);
         let before = if found.own {
@@ -124,8 +129,6 @@ impl Txn {
             Some(before)
         } else {
             part.moved(&key, None, now.as_deref());
-            // If the key was already read in an earlier snapshot, certify it against that snapshot.
-            let read_at = part.reads.get(&key).filter(|_| !galera).map_or(at, |read_at| at.min(*read_at));
             part.writes
                 .insert(key.clone(), Write { read_at, locked_at: store.applied(), base: found.row, now });
             None
@@ -179,8 +182,7 @@ impl Txn {
         self.tables.get(&table).map_or(0, |part| part.highest_id)
     }
 
-    /// Builds a duplicate-key error and marks the existing row for certification. The error reveals that the row
-    /// exists, so it counts as a read.
+    /// Builds a duplicate-key error. It reveals that the row exists, so without a lock on the key it counts as a read.
     pub(super) fn duplicate(
         &mut self,
         info: &Arc<TableInfo>,
@@ -188,12 +190,8 @@ impl Txn {
         row: &[Value],
         key: &[u8],
     ) -> Error {
-        if index.is_none() || self.isolation == Isolation::Serializable {
-            self.note_read(info, key);
-        } else {
-            // Only the unique value is locked, so others may change the rest of the row.
-            self.note_held(info, key, self.seen_by_writes());
-            self.unlocked.key(info.id, key);
+        if !self.records_locks(info) {
+            self.certify(info, LockedKeys::key((info.id, None), Guard::Read, key));
         }
         if index.is_none() && info.hidden_key() {
             duplicate(info, PRIMARY, key)
@@ -211,7 +209,7 @@ impl Txn {
         values: &[Value],
     ) -> Result<bool, Error> {
         info.admits(values)?;
-        let found = self.claim(store, info, &key, LockMode::Exclusive)?;
+        let found = self.claim(store, info, &key, LockMode::Update)?;
         let before = found.row.clone();
         self.unique(store, info, &[&key], values)?;
         self.parents(store, info, before.as_deref(), values)?;
@@ -249,9 +247,11 @@ impl Txn {
         let after = row::encode(values);
         if found.row.as_ref() == Some(&after) {
             // The new row equals the old row, so nothing is written. The key is still certified.
-            self.note_read(info, &key);
+            if !self.records_locks(info) {
+                self.certify(info, LockedKeys::key((info.id, None), Guard::Read, &key));
+            }
             if !found.own {
-                self.note_unchanged(info.id, &key);
+                self.queued.leave_unchanged(info.id, &key);
             }
             return Ok(false);
         }

@@ -184,8 +184,9 @@ fn new_foreign_key(txn: i64) -> Vec<Step> {
     let name = format!("note{txn}");
     vec![
         Step::Other(format!("CREATE TABLE shop.{name} (id INT PRIMARY KEY, u INT)")),
-        Step::Other(format!("INSERT INTO shop.{name} VALUES (1, NULL), (3, NULL), (5, NULL), (7, NULL)")),
-        Step::Other(format!("DELETE FROM shop.{name} WHERE id NOT IN (SELECT id FROM shop.item)")),
+        // At this level, the copy locks nothing.
+        Step::Settings(LEVELS[0], true),
+        Step::Other(format!("INSERT INTO shop.{name} SELECT id, NULL FROM shop.item")),
         Step::Other(format!(
             "ALTER TABLE shop.{name} ADD FOREIGN KEY (id) REFERENCES shop.item (id) ON DELETE CASCADE"
         )),

@@ -9,7 +9,7 @@ use super::session::SessionState;
 use super::waits::locked_tables;
 use crate::model::{Causes, RequestId};
 use plait_sql::Error;
-use plait_store::named;
+use plait_store::{FIRST_READ, named};
 
 /// The error after which the whole transaction is rolled back.
 const DEADLOCK: u16 = 1213;
@@ -32,7 +32,7 @@ fn last_of(error: &Error) -> &Error {
 /// Returns whether a command may need an operation in the log.
 pub(super) fn may_propose(session: &SessionState, command: &Command) -> bool {
     match command {
-        Command::Run(..) if session.open.is_some() => session.ends_snapshot(command),
+        Command::Run(..) if session.open.is_some() => false,
         Command::Run(..) => !locked_tables(session, command).is_empty(),
         Command::GetLock(_) | Command::ReleaseLock(_) => true,
         _ => session.is_committed_by(command),
@@ -138,20 +138,16 @@ impl SqlModel {
             Error::Sql { code: TIMED_OUT, .. } if says_committed(error) => causes.outage || may_be_busy,
             _ if says_committed(error) => causes.outage || was_table_locked || was_redefined,
             Error::Conflict { key, .. } if key.contains("LOCK TABLES") => was_table_locked,
-            Error::Conflict { key, winner, .. } | Error::NewerRow { key, winner, .. } => {
-                // The marks of locks up to the horizon may be gone, so a node must assume one.
-                let is_purged = key.ends_with("(locked)") && *winner <= self.reasons.horizon;
-                is_purged || self.reasons.has_won(*winner, oldest)
+            // The snapshot of a first plain read can't move if the transaction has not tracked all its reads.
+            Error::Conflict { key, .. } | Error::NewerRow { key, .. } if key == FIRST_READ => {
+                self.reasons.newest > oldest
+            }
+            Error::Conflict { winner, .. } | Error::NewerRow { winner, .. } => {
+                self.reasons.has_won(*winner, oldest)
             }
             Error::SchemaChanged { .. } => was_redefined,
-            // A transaction without changes is certified by its own node.
-            Error::TooOld { read_at, horizon }
-                if pending.uncommitted.is_some() && *horizon <= self.reasons.horizon =>
-            {
-                read_at < horizon
-            }
             Error::TooOld { read_at, horizon } => read_at < horizon && self.reasons.too_old.contains(&id),
-            Error::Deadlock => self.rivals.has_waiter(id, causes.asked_ns),
+            Error::Deadlock => self.rivals.has_waiter(id, causes.asked_ns) || was_table_locked,
             // A statement can't wait for a lock once it has sent rows.
             Error::TimedOut { waited_ms: 0, .. } if !pending.earlier_parts.is_empty() => has_local_holder(),
             Error::TimedOut { what, waited_ms: 1000 } if what.contains("for a row") => {

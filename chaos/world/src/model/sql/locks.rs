@@ -17,14 +17,17 @@ const RELEASE_NS_MAX: u64 = 1000 * MS;
 pub enum Lock {
     Named(u64),
     Table(usize),
+    /// `LOCK TABLES … READ` on the first table. Several sessions can have it.
+    Reader,
 }
 
 impl Lock {
-    /// The key of its row in the table of locks.
+    /// The key of its row in the table of locks, or the beginning of that.
     pub fn name(self) -> String {
         match self {
             Lock::Named(number) => format!("model{number}"),
             Lock::Table(table) => named::lock_of_table(&stored_name(table)),
+            Lock::Reader => named::readers_of(&stored_name(0)),
         }
     }
 }
@@ -40,7 +43,7 @@ impl Holders {
 
     /// Follows a commit to `tables` by a client that believes that it has the locks `held`.
     pub fn commit(&mut self, connection: u64, held: &[Lock], tables: &[usize]) -> Result<(), String> {
-        let is_lost = |lock: &&Lock| self.0.get(lock) != Some(&connection);
+        let is_lost = |lock: &&Lock| **lock != Lock::Reader && self.0.get(lock) != Some(&connection);
         if let Some(lock) = held.iter().find(is_lost) {
             return Err(format!("commits under the lock {lock:?}, although another session has got in"));
         }

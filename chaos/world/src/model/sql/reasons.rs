@@ -16,7 +16,6 @@ pub struct Reasons {
     pub piece: Index,
     /// The requests that the log has refused because their snapshots were below the horizon.
     pub too_old: BTreeSet<RequestId>,
-    pub horizon: Seqno,
     /// The entry of each operation that has succeeded.
     winners: BTreeMap<Seqno, Index>,
     /// The entry of each proposal, and its request.
@@ -31,7 +30,6 @@ impl Reasons {
     pub fn follow(&mut self, commits: &[Commit], reference: &Reference) {
         let index = reference.index();
         self.newest = index;
-        self.horizon = reference.store().horizon();
         self.locks.follow(index, reference.store().named_locks());
 
         for Commit { op, request } in commits {

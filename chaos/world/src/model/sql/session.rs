@@ -3,7 +3,7 @@
 use super::command::Command;
 use super::constraint::Constraint;
 use super::locks::Lock;
-use super::rows::{Answer, Rows, Statement, TEMPORARY};
+use super::rows::{Answer, Rows, Statement};
 use super::transaction::{Mode, Savepoint, Transaction};
 use plait_sql::Isolation;
 
@@ -25,9 +25,6 @@ pub struct SessionState {
     pub temporary: Option<Rows>,
     /// Each lock stands here as often as it was taken.
     pub locks: Vec<Lock>,
-    /// The locks that are newer than the open transaction's snapshot, and so do not fence it.
-    pub late_locks: Vec<Lock>,
-    is_locked_for_reading: bool,
     /// True once the procedure may have prepared a statement, whose number the client does not know.
     pub has_called: bool,
     /// True if a KILL QUERY was sent for its present request.
@@ -43,7 +40,6 @@ impl Default for SessionState {
             mode: Mode {
                 isolation: Isolation::RepeatableRead,
                 is_snapshot_isolated: true,
-                uses_keys: true,
                 is_read_only: false,
             },
             next_isolation: None,
@@ -52,8 +48,6 @@ impl Default for SessionState {
             variable: Some(0),
             temporary: None,
             locks: Vec::new(),
-            late_locks: Vec::new(),
-            is_locked_for_reading: false,
             has_called: false,
             is_killed: false,
             is_in_doubt: false,
@@ -73,14 +67,8 @@ impl SessionState {
         }
     }
 
-    /// Returns whether the command must commit its writes, although `LOCK TABLES … READ` has begun a transaction.
-    pub fn ends_snapshot(&self, command: &Command) -> bool {
-        let writes = matches!(command, Command::Run(it, _) if it.writes() && it.table != TEMPORARY);
-        writes && self.is_locked_for_reading && self.autocommit && self.open.is_some()
-    }
-
     pub fn has_locked_tables(&self) -> bool {
-        self.is_locked_for_reading || self.locks.iter().any(|lock| matches!(lock, Lock::Table(_)))
+        self.locks.iter().any(|lock| !matches!(lock, Lock::Named(_)))
     }
 
     /// Runs a statement on the temporary table.
@@ -120,11 +108,7 @@ impl SessionState {
         match command {
             Command::Run(statement, _) if is_read_only && statement.writes() => Some(READ_ONLY),
             Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
-            Command::NextIsolation(_)
-                if self.open.is_some() && !(self.is_locked_for_reading && self.autocommit) =>
-            {
-                Some(IN_TRANSACTION)
-            }
+            Command::NextIsolation(_) if self.open.is_some() => Some(IN_TRANSACTION),
             Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),
             Command::RollbackTo(name) | Command::Release(name) if self.savepoint(*name).is_none() => {
                 Some(NO_SAVEPOINT)
@@ -140,7 +124,6 @@ impl SessionState {
         }
         if command.unlocks_tables() {
             self.locks.retain(|lock| matches!(lock, Lock::Named(_)));
-            self.is_locked_for_reading = false;
         }
 
         match *command {
@@ -175,12 +158,6 @@ impl SessionState {
             Command::Autocommit(is_on) => self.autocommit = is_on,
             Command::SessionIsolation(isolation) => self.mode.isolation = isolation,
             Command::NextIsolation(isolation) => self.next_isolation = Some(isolation),
-            Command::Neutral(text) if text.contains("optimizer_switch") => {
-                self.mode.uses_keys = !text.contains("planner=off");
-                if let Some(open) = &mut self.open {
-                    open.mode.uses_keys &= self.mode.uses_keys;
-                }
-            }
             Command::SnapshotIsolation(is_on) => self.mode.is_snapshot_isolated = is_on,
             Command::SessionReadOnly(is_on) => self.mode.is_read_only = is_on,
             Command::Assign(value) => self.variable = Some(value),
@@ -194,12 +171,7 @@ impl SessionState {
                 }
             }
             Command::LockTable(table) => self.locks.push(Lock::Table(table)),
-            Command::LockForReading => {
-                let mode = Mode { isolation: Isolation::RepeatableRead, ..self.mode };
-                self.open =
-                    Some(Transaction { oldest: Some(oldest), plain_reads: 1, ..Transaction::new(mode) });
-                self.is_locked_for_reading = true;
-            }
+            Command::LockForReading => self.locks.push(Lock::Reader),
             Command::Reset(_) => *self = SessionState::default(),
             Command::Run(..)
             | Command::More

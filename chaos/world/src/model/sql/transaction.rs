@@ -4,7 +4,7 @@
 //! keeps the runs that give the client's answers. The rules are those of `docs/reference/transactions.md`.
 
 use super::constraint::State;
-use super::rows::{Access, Answer, Filter, ID, Key, Row, Rows, Statement, TEMPORARY, Verb};
+use super::rows::{Answer, Filter, ID, Key, Row, Rows, Statement, TEMPORARY, Verb};
 use plait_sql::Isolation;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,6 @@ pub struct Mode {
     pub isolation: Isolation,
     /// The value of `innodb_snapshot_isolation`.
     pub is_snapshot_isolated: bool,
-    /// False without the planner. A write then scans its table, and a key that it does not find is locked on one node only.
-    pub uses_keys: bool,
     pub is_read_only: bool,
 }
 
@@ -130,8 +128,7 @@ fn certified(statement: &Statement, answer: &Answer, mode: Mode) -> Option<Filte
         }
         // At READ COMMITTED, a session of the same node may insert the key that was not found.
         (Verb::Set(..) | Verb::Add(..) | Verb::Delete, _, filter @ Filter::Equal(ID, _))
-            if isolation == Isolation::Serializable
-                || isolation == Isolation::RepeatableRead && mode.uses_keys =>
+            if isolation != Isolation::ReadCommitted =>
         {
             Some(filter.clone())
         }
@@ -152,13 +149,10 @@ impl Transaction {
         }
     }
 
-    /// Returns whether a statement can fix the snapshot.
+    /// Returns whether a statement can fix the snapshot. The reads of SERIALIZABLE look at the newest rows instead.
     fn is_plain_read(&self, statement: &Statement) -> bool {
-        let is_shared = match statement.verb {
-            Verb::Select(Access::ForShare, _) => self.mode.isolation == Isolation::Serializable,
-            _ => !statement.writes() && !statement.is_locking_read(),
-        };
-        is_shared && statement.table != TEMPORARY
+        let locks = statement.writes() || statement.is_locking_read();
+        !locks && statement.table != TEMPORARY && self.mode.isolation != Isolation::Serializable
     }
 
     /// Notes that a statement was sent.

@@ -35,6 +35,7 @@ pub fn locked_tables(session: &SessionState, command: &Command) -> Vec<usize> {
         {
             vec![it.table]
         }
+        Command::LockTable(_) | Command::LockForReading => (0..TABLES).collect(),
         // A commit may run its transaction again.
         _ if session.open.is_some() && session.is_committed_by(command) => (0..TABLES).collect(),
         _ => Vec::new(),
@@ -63,7 +64,7 @@ impl SqlModel {
             let has_taken = self.history.pending.get(&id).is_some_and(|it| it.committed_as.is_some());
             let is_older = self.history.pending.get(&id).is_some_and(|it| self.entries[it.oldest] < taken_at);
             has_taken && is_older
-                || self.sessions[&id.connection].locks.iter().any(|lock| lock.name() == name)
+                || self.sessions[&id.connection].locks.iter().any(|lock| name.starts_with(&lock.name()))
         };
         self.reasons.locks.check_released(calm_ns, |row, taken_at| {
             self.connections.values().any(|it| it.id.slot == row.slot && claims(it.id, &row.name, taken_at))

@@ -23,10 +23,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The keys in which running nodes may differ, besides those that begin with `host.`.
-const OWN_KEYS: [&str; 7] = [
+const OWN_KEYS: [&str; 8] = [
     "cache.memory_bytes_max",
     "sql.innodb_snapshot_isolation",
     "sql.memory_bytes_max",
+    "sql.replay",
     "files.classic",
     "galera_compat",
     "log",

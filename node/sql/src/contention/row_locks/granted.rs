@@ -1,18 +1,18 @@
 //! The locks that the transactions of a node hold: single keys, runs of rows, and gaps.
 //!
 //! A run of rows is one range for all rows that a scan of a primary key has locked, so a scan of a large table needs little
-//! memory. A lock on a gap keeps out inserts and nothing else.
+//! memory. The lock of a table has the empty key of its primary index.
 //! Not here: waiting (`row_locks`).
 
 use super::ranges::RangeSet;
 use plait_base::rare::{self, Site};
-use plait_store::LockMode;
 use plait_store::key::{self, Key};
 use plait_store::txn::locks::{KeyRange, KeySpace};
+use plait_store::{LockMode, TableId};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of keys and ranges that one transaction holds. It still waits for further ones, but does not keep them,
-/// so a conflict on them is found at the commit.
+/// so the log must find the conflicts in their table.
 pub(super) const LOCKS_MAX: usize = 65_536;
 
 /// A key, the session that holds it, and the mode.
@@ -23,6 +23,8 @@ pub(super) struct Granted {
     keys: BTreeSet<KeyLock>,
     ranges: BTreeMap<(KeySpace, u64), Ranges>,
     holders: BTreeMap<u64, Holder>,
+    /// The tables in which a session has locks that are not kept.
+    incomplete: BTreeSet<(TableId, u64)>,
 }
 
 /// The ranges that one session holds in one index.
@@ -44,9 +46,14 @@ struct Holder {
 }
 
 impl Ranges {
-    /// The runs of rows that keep others from locking them in this mode.
-    fn against(&self, mode: LockMode) -> impl Iterator<Item = &RangeSet> {
-        [Some(&self.exclusive), Some(&self.shared).filter(|_| mode != LockMode::Shared)].into_iter().flatten()
+    /// The ranges that keep others from locking their keys in this mode, each with its own mode.
+    fn against(&self, mode: LockMode) -> impl Iterator<Item = (LockMode, &RangeSet)> {
+        let all = [
+            (LockMode::Gap, &self.gaps),
+            (LockMode::Exclusive, &self.exclusive),
+            (LockMode::Shared, &self.shared),
+        ];
+        all.into_iter().filter(move |(held, _)| !held.allows(mode))
     }
 }
 
@@ -74,24 +81,38 @@ impl Granted {
         self.ranges.range((space, 0)..=(space, u64::MAX)).map(|((_, session), ranges)| (*session, ranges))
     }
 
-    /// The sessions other than `me` whose locks keep it from locking a key. Each comes with the mode of its lock, or with
-    /// `None` for a gap.
+    /// The sessions other than `me` whose locks keep it from locking a key. Each comes with the mode of its lock.
     pub fn against(
         &self,
         me: u64,
         space: KeySpace,
         key: &Key,
         mode: LockMode,
-    ) -> impl Iterator<Item = (u64, Option<LockMode>)> {
-        let keys =
-            self.at(space, key).filter(move |lock| !lock.3.allows(mode)).map(|lock| (lock.2, Some(lock.3)));
-        let ranges = self.ranges_in(space).filter_map(move |(session, it)| match mode {
-            LockMode::Inserting => it.gaps.contains(key).then_some((session, None)),
-            _ if it.exclusive.contains(key) => Some((session, Some(LockMode::Exclusive))),
-            LockMode::Shared => None,
-            _ => it.shared.contains(key).then_some((session, Some(LockMode::Shared))),
+    ) -> impl Iterator<Item = (u64, LockMode)> {
+        let keys = self.at(space, key).filter(move |lock| !lock.3.allows(mode)).map(|lock| (lock.2, lock.3));
+        let ranges = self.ranges_in(space).filter_map(move |(session, it)| {
+            it.against(mode).find(|(_, range)| range.contains(key)).map(|(held, _)| (session, held))
         });
         keys.chain(ranges).filter(move |(session, _)| *session != me)
+    }
+
+    pub fn has(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> bool {
+        self.keys.contains(&(space, key.clone(), me, mode))
+    }
+
+    /// Returns whether a session other than `me` is inserting one of these keys.
+    pub fn is_entering(&self, me: u64, space: KeySpace, keys: &KeyRange) -> bool {
+        self.within(space, keys).any(|(_, _, session, mode)| *session != me && *mode == LockMode::Insert)
+    }
+
+    /// Returns whether a session other than `me` has locked a gap in a secondary index of the table.
+    pub fn has_index_gaps(&self, me: u64, table: TableId) -> bool {
+        let mut ranges = self.ranges.range(((table, Some(0)), 0)..=((table, Some(usize::MAX)), u64::MAX));
+        ranges.any(|((_, session), _)| *session != me)
+    }
+
+    pub fn is_incomplete(&self, table: TableId) -> bool {
+        self.incomplete.range((table, 0)..=(table, u64::MAX)).next().is_some()
     }
 
     /// Returns whether the session holds a key in any mode.
@@ -113,7 +134,7 @@ impl Granted {
     ) -> Vec<Key> {
         let is_in_the_way = |(_, key, session, held): &&KeyLock| {
             *session != me
-                && (*held == LockMode::Inserting
+                && (*held == LockMode::Insert
                     || !held.allows(mode) && rows.is_some_and(|it| it.contains(key)))
         };
         let mut locks = self.within(space, keys).filter(is_in_the_way);
@@ -124,41 +145,47 @@ impl Granted {
                 .ranges_in(space)
                 .filter(|(session, _)| *session != me)
                 .flat_map(|(_, it)| it.against(mode));
-            found.extend(runs.filter_map(|run| run.first_in(rows, backwards)).map(|key| Key::from(&key[..])));
+            found.extend(
+                runs.filter_map(|(_, run)| run.first_in(rows, backwards)).map(|key| Key::from(&key[..])),
+            );
         }
         found
     }
 
-    /// The holder, if it may take another lock.
-    fn with_room(holders: &mut BTreeMap<u64, Holder>, me: u64) -> Option<&mut Holder> {
-        let holder = holders.entry(me).or_default();
-        let is_full = holder.keys.len() + holder.ranges >= LOCKS_MAX || rare::forced(Site::RowLockNotKept);
-        (!is_full).then_some(holder)
+    /// Returns whether a session may keep another lock in this table.
+    fn has_room(&mut self, me: u64, table: TableId) -> bool {
+        let holder = self.holders.entry(me).or_default();
+        let count = holder.keys.len() + holder.ranges;
+        let is_full = count >= rare::size("locks of a node", LOCKS_MAX) || rare::forced(Site::RowLockNotKept);
+        if is_full {
+            self.incomplete.insert((table, me));
+        }
+        !is_full
     }
 
     pub fn add_key(&mut self, me: u64, space: KeySpace, key: Key, mode: LockMode) {
-        let is_in_run = |own: &Ranges| mode != LockMode::Inserting && own.exclusive.contains(&key);
-        if !self.ranges.get(&(space, me)).is_some_and(is_in_run)
-            && let Some(holder) = Granted::with_room(&mut self.holders, me)
-            && self.keys.insert((space, key.clone(), me, mode))
-        {
-            holder.keys.push((space, key, mode));
+        let is_in_run = |own: &Ranges| mode != LockMode::Insert && own.exclusive.contains(&key);
+        let is_kept = mode.is_of_table()
+            || !self.ranges.get(&(space, me)).is_some_and(is_in_run) && self.has_room(me, space.0);
+        if is_kept && self.keys.insert((space, key.clone(), me, mode)) {
+            self.holders.entry(me).or_default().keys.push((space, key, mode));
         }
     }
 
-    /// Adds a run of rows in this mode, or with `None` a gap.
-    pub fn add_range(&mut self, me: u64, space: KeySpace, keys: KeyRange, mode: Option<LockMode>) {
-        let Some(holder) = Granted::with_room(&mut self.holders, me).filter(|_| !keys.is_empty()) else {
+    /// Adds a run of rows, or a gap.
+    pub fn add_range(&mut self, me: u64, space: KeySpace, keys: KeyRange, mode: LockMode) {
+        if keys.is_empty() || !self.has_room(me, space.0) {
             return;
-        };
+        }
+        let holder = self.holders.entry(me).or_default();
         let ranges = self.ranges.entry((space, me)).or_insert_with(|| {
             holder.spaces.push(space);
             Ranges::default()
         });
         let set = match mode {
-            None => &mut ranges.gaps,
-            Some(LockMode::Shared) => &mut ranges.shared,
-            Some(_) => &mut ranges.exclusive,
+            LockMode::Gap => &mut ranges.gaps,
+            LockMode::Shared => &mut ranges.shared,
+            _ => &mut ranges.exclusive,
         };
         holder.ranges -= set.len();
         set.insert(keys);
@@ -168,7 +195,7 @@ impl Granted {
     /// Adds the part of a gap that reaches from one of its ends to the nearest insert.
     pub fn add_gap(&mut self, me: u64, space: KeySpace, mut keys: KeyRange, below: bool) {
         let nearest = {
-            let mut inserts = self.within(space, &keys).filter(|lock| lock.3 == LockMode::Inserting);
+            let mut inserts = self.within(space, &keys).filter(|lock| lock.3 == LockMode::Insert);
             if below { inserts.next_back() } else { inserts.next() }.map(|lock| lock.1.to_vec())
         };
         match nearest {
@@ -176,16 +203,15 @@ impl Granted {
             Some(insert) => keys.to = Some(insert),
             None => {}
         }
-        self.add_range(me, space, keys, None);
+        self.add_range(me, space, keys, LockMode::Gap);
     }
 
     /// Removes the session's locks for inserts that are gone: of the whole transaction, or only of its current statement.
     pub fn drop_inserts(&mut self, me: u64, whole: bool, is_there: impl Fn(KeySpace, &[u8]) -> bool) {
         let Some(holder) = self.holders.get_mut(&me) else { return };
         let from = if whole { 0 } else { holder.statement };
-        let is_gone = |lock: &mut (KeySpace, Key, LockMode)| {
-            lock.2 == LockMode::Inserting && !is_there(lock.0, &lock.1)
-        };
+        let is_gone =
+            |lock: &mut (KeySpace, Key, LockMode)| lock.2 == LockMode::Insert && !is_there(lock.0, &lock.1);
         for (space, key, mode) in holder.keys.extract_if(from.., is_gone) {
             self.keys.remove(&(space, key, me, mode));
         }
@@ -198,6 +224,7 @@ impl Granted {
     /// Removes all locks of a session. Returns whether it may have had any.
     pub fn release(&mut self, me: u64) -> bool {
         let Some(holder) = self.holders.remove(&me) else { return false };
+        self.incomplete.retain(|(_, session)| *session != me);
         for (space, key, mode) in holder.keys {
             self.keys.remove(&(space, key, me, mode));
         }
@@ -210,9 +237,10 @@ impl Granted {
     /// The numbers of a session's locks, and of the rows that it has locked one by one.
     pub fn count(&self, me: u64) -> (usize, usize) {
         let Some(holder) = self.holders.get(&me) else { return (0, 0) };
+        let keys = holder.keys.iter().filter(|it| !it.2.is_of_table());
         let rows: BTreeSet<_> =
-            holder.keys.iter().filter(|it| it.0.1.is_none()).map(|it| (it.0.0, &it.1)).collect();
-        (holder.keys.len() + holder.ranges, rows.len())
+            keys.clone().filter(|it| it.0.1.is_none()).map(|it| (it.0.0, &it.1)).collect();
+        (keys.count() + holder.ranges, rows.len())
     }
 
     #[cfg(test)]

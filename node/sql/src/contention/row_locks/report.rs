@@ -77,8 +77,8 @@ pub(crate) struct Wait<'a> {
     pub key: &'a Key,
     pub mode: LockMode,
     pub since: Wall,
-    /// The transactions that hold the key or stand in line before it, each with its mode. `None` is a lock on the gap.
-    pub blockers: Vec<(&'a Transaction, Option<LockMode>)>,
+    /// The transactions that hold the key or stand in line before it, each with its mode.
+    pub blockers: Vec<(&'a Transaction, LockMode)>,
 }
 
 impl RowLockTable {
@@ -128,11 +128,10 @@ impl RowLockTable {
     pub(crate) fn wait_of(&self, session: u64) -> Option<Wait<'_>> {
         let waiter = self.waiting.get(&session).filter(|it| it.state == State::Waiting)?;
         let Needed { space, ref key, mode } = waiter.needed;
-        let ahead = self
-            .ahead(session, space, key, mode)
-            .map(|other| (other, Some(self.waiting[&other].needed.mode)));
+        let ahead =
+            self.ahead(session, space, key, mode).map(|other| (other, self.waiting[&other].needed.mode));
         let mut all: Vec<_> = self.granted.against(session, space, key, mode).chain(ahead).collect();
-        all.sort_by_key(|(other, mode)| (*other, std::cmp::Reverse(*mode)));
+        all.sort_by_key(|(other, mode)| (*other, !mode.is_exclusive()));
         all.dedup_by_key(|(other, _)| *other);
         let blockers =
             all.into_iter().filter_map(|(other, mode)| Some((self.transactions.get(&other)?, mode)));

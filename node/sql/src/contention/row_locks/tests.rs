@@ -2,7 +2,7 @@
 
 use super::granted::LOCKS_MAX;
 use super::*;
-use LockMode::{Adding, Exclusive, Inserting, Shared};
+use LockMode::{Adding, Exclusive, Insert, Shared};
 
 const T: TableId = TableId(1);
 
@@ -102,7 +102,7 @@ fn readers_and_additions_share_a_row_but_do_not_overtake_a_writer() {
 #[test]
 fn a_scan_that_waits_keeps_what_it_has_passed() {
     for (backwards, passed, ahead) in [(false, b"f", b"t"), (true, b"t", b"f")] {
-        for mode in [Exclusive, Inserting] {
+        for mode in [Exclusive, Insert] {
             let mut queues = RowLockTable::default();
             assert_eq!(queues.ask_for(1, T, b"m", mode), RowLock::Held);
             assert_eq!(queues.ask_in(2, T, scan(Shared, backwards)), RowLock::Waits);
@@ -110,7 +110,7 @@ fn a_scan_that_waits_keeps_what_it_has_passed() {
             assert_eq!(queues.ask_for(4, T, ahead, mode), RowLock::Held);
             assert_eq!(
                 queues.ask_for(5, T, passed, Shared),
-                if mode == Inserting { RowLock::Held } else { RowLock::Waits }
+                if mode == Insert { RowLock::Held } else { RowLock::Waits }
             );
         }
     }

@@ -1,11 +1,11 @@
 //! A node's side of the row queues: the requests of its sessions, and their repetition after a loss.
 
 use super::{Answer, Letter, Standing};
-use crate::contention::row_locks::RowLock;
 use plait_base::rare::{self, Site};
 use plait_base::{Mono, Seqno};
-use plait_store::TableId;
+use plait_store::txn::QueuedRow;
 use plait_store::zoo::{self, Bug};
+use plait_store::{LockMode, TableId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -14,9 +14,11 @@ type Row = (TableId, Vec<u8>);
 /// A transaction that has this many rows asks for no more. Conflicts on further rows are found at the commit.
 const HELD_MAX: usize = 4_096;
 /// Maximum number of requests of one statement. It may find new rows each time that it runs.
-const ASKS_MAX: u32 = 8;
+const ASKS_MAX: usize = 8;
 /// Number of times that a request is sent before its transaction goes on without an answer.
 const SENDS: u32 = 4;
+/// For so long after a `FOR UPDATE`, all locks on rows of its table go through the queues.
+const TABLE_QUEUED: Duration = Duration::from_secs(60);
 
 /// The transactions of this node that have asked for rows. By default, the queues are off.
 #[derive(Debug, Default)]
@@ -27,6 +29,8 @@ pub struct Member {
     txns: BTreeMap<u64, Claim>,
     /// The sessions whose statement has SKIP LOCKED, each with the rows that it has found taken.
     skipping: BTreeMap<u64, BTreeSet<Row>>,
+    /// The time of the last `FOR UPDATE` in each table.
+    tables: BTreeMap<TableId, Mono>,
     last_txn: u64,
     letters: Vec<Letter>,
     ended: Vec<u64>,
@@ -39,9 +43,9 @@ struct Claim {
     txn: u64,
     /// Number of the newest request.
     number: u64,
-    held: BTreeSet<Row>,
+    held: BTreeMap<Row, LockMode>,
     /// Number of requests of the current statement.
-    asks: u32,
+    asks: usize,
     /// The table of a row for which it has had to queue, until the session has noted that.
     queued: Option<TableId>,
     state: State,
@@ -52,7 +56,7 @@ enum State {
     Idle,
     /// Waits for `rows`. Holds the times of the first and the last sending, and of the leader's last answer.
     Asking {
-        rows: Vec<Row>,
+        rows: Vec<QueuedRow>,
         began: Mono,
         sent: Mono,
         heard: Mono,
@@ -60,6 +64,19 @@ enum State {
     /// Has its rows, and waits until this position is applied.
     Granted(Seqno),
     Refused,
+}
+
+impl Claim {
+    fn has(&self, table: TableId, key: &[u8], mode: LockMode) -> bool {
+        self.held.get(&(table, key.to_vec())).is_some_and(|held| held.covers(mode))
+    }
+
+    fn add(&mut self, rows: Vec<QueuedRow>) {
+        for (table, key, mode) in rows {
+            let held = self.held.entry((table, key)).or_insert(mode);
+            *held = if held.covers(mode) { *held } else { mode };
+        }
+    }
 }
 
 impl Member {
@@ -77,37 +94,59 @@ impl Member {
         self.skipping.get(&session).is_some_and(|taken| taken.contains(&(table, key.to_vec())))
     }
 
-    /// Requests those of the rows that the session's transaction does not have yet.
-    pub(crate) fn ask(&mut self, now: Mono, session: u64, rows: &[Row]) -> RowLock {
-        if self.patience.is_none() {
-            return RowLock::Held;
+    pub(crate) fn has_queued_tables(&self) -> bool {
+        !self.tables.is_empty()
+    }
+
+    pub(crate) fn is_queued(&self, table: TableId) -> bool {
+        self.tables.contains_key(&table)
+    }
+
+    /// Those of the rows that the session's transaction does not have yet; `None` if its statement goes on without asking.
+    pub(crate) fn missing(
+        &mut self,
+        now: Mono,
+        session: u64,
+        mut rows: Vec<QueuedRow>,
+    ) -> Option<Vec<QueuedRow>> {
+        self.patience.filter(|_| !rows.is_empty())?;
+        let for_update = rows.iter().filter(|(.., mode)| *mode == LockMode::Exclusive);
+        self.tables.extend(for_update.map(|(table, ..)| (*table, now)));
+        rows.sort();
+        rows.dedup();
+
+        let Some(claim) = self.txns.get_mut(&session) else {
+            return Some(rows).filter(|_| !rare::forced(Site::RowQueueSkipped));
+        };
+        rows.retain(|(table, key, mode)| !claim.has(*table, key, *mode));
+        if rows.is_empty()
+            || claim.asks >= rare::size("requests for rows", ASKS_MAX)
+            || claim.held.len() >= rare::size("rows from queues", HELD_MAX)
+            || rare::forced(Site::RowQueueSkipped)
+        {
+            claim.asks = 0;
+            return None;
         }
+        Some(rows)
+    }
+
+    /// Requests rows. The session must wait for them.
+    pub(crate) fn ask(&mut self, now: Mono, session: u64, rows: Vec<QueuedRow>) {
         let claim = self.txns.entry(session).or_insert_with(|| {
             // With the time in it, the number differs from those of this node's earlier processes.
             self.last_txn = now.0.max(self.last_txn + 1);
             Claim {
                 txn: self.last_txn,
                 number: 0,
-                held: BTreeSet::new(),
+                held: BTreeMap::new(),
                 asks: 0,
                 queued: None,
                 state: State::Idle,
             }
         });
-        let missing: BTreeSet<&Row> = rows.iter().filter(|row| !claim.held.contains(*row)).collect();
-        if missing.is_empty()
-            || claim.asks >= ASKS_MAX
-            || claim.held.len() >= HELD_MAX
-            || rare::forced(Site::RowQueueSkipped)
-        {
-            claim.asks = 0;
-            return RowLock::Held;
-        }
-        let rows: Vec<Row> = missing.into_iter().cloned().collect();
         (claim.number, claim.asks) = (claim.number + 1, claim.asks + 1);
         self.letters.push(Letter::Ask { txn: claim.txn, number: claim.number, rows: rows.clone() });
         claim.state = State::Asking { rows, began: now, sent: now, heard: now };
-        RowLock::Waits
     }
 
     /// Returns once, at the end of a wait, the table of a row that a transaction of another node has held.
@@ -127,13 +166,14 @@ impl Member {
                     (*session, rows.len().checked_sub(missing as usize).and_then(|at| rows.get(at)));
                 claim.queued = held.map(|row| row.0);
                 if let Some((taken, row)) = self.skipping.get_mut(&session).zip(held) {
-                    taken.insert(row.clone());
+                    taken.insert((row.0, row.1.clone()));
                     self.leave(session);
                     self.called.push(session);
                 }
             }
             Standing::Granted(position) => {
-                claim.held.extend(std::mem::take(rows));
+                let rows = std::mem::take(rows);
+                claim.add(rows);
                 claim.state = State::Granted(if zoo::on(Bug::RowGrantedEarly) { applied } else { position });
                 self.applied(applied);
             }
@@ -155,11 +195,13 @@ impl Member {
 
     /// `holders` gives the sessions for which a session waits on this node, directly or through others.
     pub(in crate::contention) fn tick(&mut self, now: Mono, holders: impl Fn(u64) -> Vec<u64>) {
+        self.tables.retain(|_, asked| now.since(*asked) < TABLE_QUEUED);
         let Some(patience) = self.patience.filter(|_| !self.txns.is_empty()) else { return };
         for (session, claim) in &mut self.txns {
             let State::Asking { rows, sent, heard, .. } = &mut claim.state else { continue };
             if now.since(*heard) >= patience {
-                claim.held.extend(std::mem::take(rows));
+                let rows = std::mem::take(rows);
+                claim.add(rows);
                 claim.state = State::Idle;
                 self.called.push(*session);
             } else if now.since(*sent) >= patience / SENDS {

@@ -3,6 +3,7 @@
 use super::*;
 use crate::contention::row_locks::{RowLock, RowLockTable};
 use plait_base::{Mono, Slot};
+use plait_store::{LockMode, TableId};
 use std::time::Duration;
 
 const T: TableId = TableId(1);
@@ -48,7 +49,14 @@ impl Nodes {
     /// Reads a row `FOR UPDATE`. Returns true if the session has to wait.
     fn lock(&mut self, node: usize, session: u64, key: &[u8]) -> bool {
         assert_eq!(self.tables[node].ask(session, T, key), RowLock::Held);
-        self.tables[node].cluster.ask(self.now, session, &[(T, key.to_vec())]);
+        self.ask(node, session, key, LockMode::Exclusive)
+    }
+
+    fn ask(&mut self, node: usize, session: u64, key: &[u8], mode: LockMode) -> bool {
+        let cluster = &mut self.tables[node].cluster;
+        if let Some(rows) = cluster.missing(self.now, session, vec![(T, key.to_vec(), mode)]) {
+            cluster.ask(self.now, session, rows);
+        }
         self.deliver();
         self.waits(node, session)
     }
@@ -132,4 +140,33 @@ fn a_lost_request_and_a_lost_release_are_made_up_for() {
     nodes.is_cut = [false; 3];
     nodes.pass(7);
     assert!(!nodes.waits(1, 1) && nodes.lock(2, 1, b"a"));
+}
+
+#[test]
+fn shared_holders_keep_out_a_writer_and_those_behind_it() {
+    use LockMode::{Parent, Shared, Update};
+    let mut nodes = Nodes::new();
+    assert!(!nodes.ask(0, 1, b"a", Shared) && !nodes.ask(1, 1, b"a", Shared));
+    assert!(nodes.ask(2, 1, b"a", Update) && nodes.ask(0, 2, b"a", Shared));
+    assert!(!nodes.ask(1, 2, b"a", Parent));
+
+    nodes.end(0, 1);
+    assert!(nodes.waits(2, 1));
+    nodes.end(1, 1);
+    assert!(!nodes.waits(2, 1) && nodes.waits(0, 2));
+    nodes.end(2, 1);
+    assert!(!nodes.waits(0, 2));
+}
+
+#[test]
+fn two_shared_holders_that_both_write_are_in_a_deadlock() {
+    let mut nodes = Nodes::new();
+    assert!(!nodes.ask(0, 1, b"a", LockMode::Shared) && !nodes.ask(1, 1, b"a", LockMode::Shared));
+    assert!(nodes.ask(0, 1, b"a", LockMode::Update) && !nodes.ask(1, 1, b"a", LockMode::Update));
+    assert!(nodes.tables[1].cluster.take_deadlock(1));
+
+    nodes.end(1, 1);
+    assert!(!nodes.waits(0, 1));
+    nodes.end(0, 1);
+    assert!(nodes.arbiter.is_empty());
 }

@@ -68,12 +68,13 @@ pub fn locks(it: &mut Catalogue<'_>) -> Result<Collected, Error> {
         };
         let (database, table) = it.vars.split(info.name());
         let index = index.map_or(Some(PRIMARY), |at| Some(&info.def.indexes.get(at)?.name));
-        let is_gap = wait.blockers.iter().any(|(_, mode)| mode.is_none());
-        for (holder, mode) in [(trx, Some(wait.mode).filter(|_| !is_gap))].iter().chain(&wait.blockers) {
-            let mode = mode.map_or("X,GAP", |mode| if mode == LockMode::Shared { "S" } else { "X" });
+        let is_gap = wait.blockers.iter().any(|(_, mode)| *mode == LockMode::Gap);
+        for (holder, mode) in
+            [(trx, if is_gap { LockMode::Gap } else { wait.mode })].iter().chain(&wait.blockers)
+        {
+            let (mode, kind) = (mode.letter(), if mode.is_of_table() { "TABLE" } else { "RECORD" });
             let name = format!("`{database}`.`{table}`");
-            let lock =
-                row![lock_id(holder, &wait), holder.id, mode, "RECORD", name, index, key::show(wait.key)];
+            let lock = row![lock_id(holder, &wait), holder.id, mode, kind, name, index, key::show(wait.key)];
             if known.insert(lock_id(holder, &wait)) {
                 rows.extend([lock])?;
             }
