@@ -2,6 +2,7 @@
 //! each statement both must agree on who waits, who has failed, and what was read.
 
 mod generated;
+mod overlap;
 mod recorded;
 mod seats;
 mod seeded;

@@ -144,7 +144,7 @@ mod tests {
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
         let (cursor, chunk) = (Bytes::from_static(b"from here"), Bytes::from_static(b"rows"));
-        let rows = vec![(plait_store::TableId(3), b"key".to_vec())];
+        let rows = vec![(plait_store::TableId(3), b"key".to_vec(), plait_store::LockMode::Exclusive)];
         let content = Contents::NotStored { name: plait_base::Digest([7; 32]), full: true };
         [
             Frame::Consensus(envelope),

@@ -4,6 +4,7 @@
 //! in the order in which they apply to a transaction:
 //! - `row_locks`: transactions of one node wait for each other's rows and gaps instead of conflicting.
 //! - `table_locks`: a statement waits while another session has locked one of its tables (`LOCK TABLES`).
+//!   `reached` finds the tables that such a lock covers.
 //! - `row_queues`: transactions of all nodes wait for each other's rows, if they read them `FOR UPDATE`.
 //! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it
 //!   cannot conflict.
@@ -11,6 +12,7 @@
 //! - `replay`: a write-only transaction that failed certification at COMMIT is run again, if `sql.replay` is on.
 
 pub(crate) mod addition;
+pub(crate) mod reached;
 pub(crate) mod replay;
 pub(crate) mod retry;
 pub(crate) mod row_locks;

@@ -33,7 +33,7 @@ pub(crate) mod work;
 
 use crate::activity::Others;
 use crate::contention::replay::StatementLog;
-use crate::contention::taking::allow_local_inserts;
+use crate::contention::taking::{allow_local_inserts, lock_gaps};
 use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
@@ -490,15 +490,22 @@ impl Session {
             return self.part(job, Rest::Results);
         }
         let action = job.next(&mut self.vars, local, ctx);
+        let mut gaps = Vec::new();
         // Any other action may commit the open transaction.
         if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
             && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
         {
-            allow_local_inserts(txn, store, local, ctx);
+            gaps = allow_local_inserts(txn, store, local, ctx);
         }
         match action {
             Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
-            Some(Ok(action)) => self.act(job, action, store, ctx),
+            Some(Ok(action)) => {
+                let flow = self.act(job, action, store, ctx);
+                if matches!(flow, Flow::Return(Progress::Order(_))) {
+                    lock_gaps(gaps, local, ctx);
+                }
+                flow
+            }
             Some(Err(error)) => Flow::Fail(error),
             None => self.answer(job, Rest::Nothing),
         }

@@ -21,7 +21,7 @@ use crate::session::named::Named;
 use crate::session::vars::Vars;
 use compiled::{Compiled, Parsed};
 use plait_base::Mono;
-use plait_store::{Error, LockMode, Locking, Op, StepResult};
+use plait_store::{Error, Locking, Op, StepResult};
 use prepared::Prepare;
 use run::{Ended, Run};
 use std::sync::Arc;
@@ -172,7 +172,7 @@ impl Statement {
         let run = Run::new(Arc::clone(parsed), compiled, part_bytes, env)?;
         *env.budget -= 1;
         if let Some(add) = run.addition(env) {
-            env.txn.lock((add.table, None), &add.key, LockMode::Adding);
+            env.txn.lock_addition(env.store, &add);
             let op = Op::Add(add);
             let encoded = op.encode();
             if let Op::Add(add) = op {

@@ -133,4 +133,24 @@ mod tests {
             assert_eq!(a.conflict(b), b.conflict(a), "{a:?} and {b:?}");
         }
     }
+
+    #[test]
+    fn the_manual_has_the_same_table() {
+        use LockMode::*;
+        let modes = [Gap, Parent, Shared, Update, Exclusive, Insert, TableRead, TableWrite];
+        let manual = include_str!("../../../docs/reference/transactions.md");
+        let rows: Vec<&str> =
+            manual.lines().skip_while(|line| !line.starts_with("| gap |")).take(modes.len()).collect();
+        assert_eq!(rows.len(), modes.len());
+
+        // A lock on keys meets that of a table through its intention lock.
+        let beside = |mode: LockMode, other: LockMode| {
+            if other.is_of_table() && !mode.is_of_table() { mode.intention() } else { mode }
+        };
+        for (a, row) in modes.into_iter().zip(rows) {
+            let cells: Vec<&str> = row.split('|').skip(3).take(modes.len()).map(str::trim).collect();
+            let expected = modes.map(|b| ["", "1", "×"][beside(a, b).conflict(beside(b, a)) as usize]);
+            assert_eq!(cells, expected, "{a:?}");
+        }
+    }
 }

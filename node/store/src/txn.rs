@@ -506,7 +506,9 @@ impl Txn {
 
         if let Some(mode) = locking.mode() {
             if !is_own {
-                return self.locking_for(locking.purpose(), |txn| txn.look_locking(store, info, key, (locking, mode)));
+                return self.locking_for(locking.purpose(), |txn| {
+                    txn.look_locking(store, info, key, (locking, mode))
+                });
             }
             // Its write may have locked the row in a weaker mode.
             if mode == LockMode::Exclusive && self.tables[&info.id].writes[key].base.is_some() {

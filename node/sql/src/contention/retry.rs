@@ -184,7 +184,7 @@ impl Session {
         if !local.queues.waits(ctx.connection) {
             local.queues.count_wait(ctx.connection, ctx.now.wall);
         }
-        if local.queues.cluster.take_deadlock(ctx.connection)
+        if local.queues.take_cluster_deadlock(ctx.connection)
             || local.queues.is_victim(ctx.connection)
             || zoo::on(Bug::WaiterTakenForVictim) && local.queues.waits(ctx.connection)
         {

@@ -109,6 +109,9 @@ impl RowLockTable {
                 Wanted::Key { key, mode, keep: true } => self.granted.add_key(me, space, key, mode),
                 Wanted::Key { .. } => {}
                 Wanted::Gap { keys, below } => self.granted.add_gap(me, space, keys, below),
+                Wanted::Searched { keep: true, .. } if self.has_addition(me, space) => {
+                    return Err(Needed { space, key: Key::from(&[][..]), mode: LockMode::Shared });
+                }
                 Wanted::Searched { keys, rows, mode, backwards, keep } => {
                     let obstacle = self.obstacle(me, space, (&keys, rows.as_ref()), mode, backwards);
                     let passed = |KeyRange { from, to }| match &obstacle {
@@ -129,6 +132,16 @@ impl RowLockTable {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether another session is about to move a row in this secondary index; see [`Txn::lock_addition`].
+    fn has_addition(&self, me: u64, space: KeySpace) -> bool {
+        let key = Key::from(&[][..]);
+        space.1.is_some()
+            && self
+                .granted
+                .against(me, space, &key, LockMode::Shared)
+                .any(|(_, mode)| mode == LockMode::Adding)
     }
 
     /// The first key at which a search must wait.
@@ -234,6 +247,16 @@ impl RowLockTable {
         self.losers.get_mut(&me).into_iter().for_each(|it| it.1 = true);
     }
 
+    /// True, once, if the cluster's queues have refused a session. A session of this node that waits for it is the winner.
+    pub(crate) fn take_cluster_deadlock(&mut self, me: u64) -> bool {
+        let has_lost = self.cluster.take_deadlock(me);
+        let mut waiters = self.waiting.keys().copied();
+        if has_lost && let Some(winner) = waiters.find(|it| self.awaited_by(*it).any(|holder| holder == me)) {
+            self.losers.insert(me, (winner, false));
+        }
+        has_lost
+    }
+
     pub(crate) fn awaits_winner(&self, me: u64) -> bool {
         self.losers.get(&me).is_some_and(|it| it.1)
     }
@@ -294,7 +317,7 @@ impl RowLockTable {
         self.stop_waiting(session);
         if let Some(undone) = txn.take_undone() {
             self.granted.drop_inserts(session, undone == Undone::ToSavepoint, |space, key| {
-                txn.has_inserted(space, key)
+                txn.keeps_insert(space, key)
             });
             self.call_free();
         }

@@ -28,6 +28,10 @@ fn without_gaps(mut request: LockRequest) -> Option<LockRequest> {
     Some(request)
 }
 
+fn too_late_to_wait() -> Error {
+    Error::TimedOut { what: "a lock, which a statement can't await once it has sent rows,", waited_ms: 0 }
+}
+
 fn has_planted_local_locks(work: &Work) -> bool {
     zoo::on(Bug::IntoLocksOneNode) && matches!(work, Work::Sql(statement) if statement.is_select_into())
 }
@@ -46,11 +50,14 @@ impl Session {
         let (me, is_open) = (ctx.connection, working.own.is_none());
         let is_planted = has_planted_local_locks(&working.work);
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
-        if !working.is_told
+        if (!working.is_told || txn.asks_for_table())
             && let Some(lock) = table_locks::in_the_way(txn, &self.vars, store)
         {
             rare::mark(Site::TableLockAwaited);
             txn.take_requests();
+            if working.is_told {
+                return Err(too_late_to_wait());
+            }
             let is_local = (lock.slot, lock.epoch) == (local.slot(), ctx.epoch);
             return Ok(local.queues.await_table(me, lock.name, is_local.then_some(lock.session)));
         }
@@ -96,10 +103,7 @@ impl Session {
                 txn.forget();
                 Err(not_waiting())
             }
-            (Err(_), _) if working.is_told => Err(Error::TimedOut {
-                what: "a row's lock, which a statement can't await once it has sent rows,",
-                waited_ms: 0,
-            }),
+            (Err(_), _) if working.is_told => Err(too_late_to_wait()),
             (Err(needed), _) => Ok(local.queues.enqueue(me, needed, ctx.now.wall)),
         }
     }
@@ -123,8 +127,19 @@ fn queued_rows(txn: &Txn, store: &Store, local: &Local) -> Vec<QueuedRow> {
     rows
 }
 
-/// Prepares a commit; see [`Txn::allow_local_inserts`].
-pub(crate) fn allow_local_inserts(txn: &mut Txn, store: &Store, local: &Local, ctx: &Context<'_>) {
+/// Prepares a commit; see [`Txn::allow_local_inserts`]. Returns the gaps to [lock](lock_gaps) if the commit is sent.
+pub(crate) fn allow_local_inserts(
+    txn: &mut Txn,
+    store: &Store,
+    local: &Local,
+    ctx: &Context<'_>,
+) -> Vec<LockRequest> {
     let is_entering = |space, keys: &_| local.queues.is_entering(ctx.connection, space, keys);
     txn.allow_local_inserts(store, |seqno| local.is_own(seqno), is_entering);
+    txn.searched_gaps()
+}
+
+/// Makes a later insert of this node wait for a commit. It could otherwise get into the log first, and refuse that commit.
+pub(crate) fn lock_gaps(gaps: Vec<LockRequest>, local: &mut Local, ctx: &Context<'_>) {
+    local.queues.take(ctx.connection, gaps).expect("the lock of a gap never waits");
 }

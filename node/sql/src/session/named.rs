@@ -3,7 +3,7 @@
 //! Not here: the locks' rows (`plait_store::named`), and the release of locks whose session or node is gone
 //! (replica).
 
-use crate::bind::view;
+use crate::contention::reached::tables_to_lock;
 use crate::contention::row_locks::Awaited;
 use crate::session::Context;
 use crate::session::action::Turn;
@@ -378,26 +378,6 @@ fn next_change(store: &Store) -> Awaited {
     let seen =
         if zoo::on(Bug::UnpublishedReleaseMissed) { store.named_locks_changed() } else { store.applied() };
     Awaited::Lock { seen }
-}
-
-/// The named tables and those behind the named views, each once and in its strongest mode.
-fn tables_to_lock(
-    named: &[(String, LockMode)],
-    env: &mut Env<'_>,
-) -> Result<Vec<(Arc<TableInfo>, LockMode)>, Error> {
-    let mut modes = BTreeMap::new();
-    for (name, mode) in named {
-        // Older rules have no lock for reading.
-        let mode = if env.store.follows_law() { *mode } else { LockMode::TableWrite };
-        let table = env.txn.table(env.store, name)?;
-        let behind = table.is_view().then(|| view::tables(env.store, &env.vars.client, &table.def));
-
-        for name in behind.into_iter().flatten().chain([name.clone()]) {
-            let known = modes.entry(name).or_insert(mode);
-            *known = mode.max(*known);
-        }
-    }
-    modes.into_iter().map(|(name, mode)| Ok((env.txn.table(env.store, &name)?, mode))).collect()
 }
 
 fn take(

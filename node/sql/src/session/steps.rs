@@ -60,12 +60,15 @@ impl Steps {
                 if let Err(error) = env.statement() {
                     return Turn::Done(Err(error));
                 }
+                if let Step::Get { lock: false, .. } | Step::Scan { lock: false, .. } = self.steps[self.at] {
+                    env.txn.note_plain_query();
+                }
                 self.begun = true;
             }
             match self.addition(env) {
                 Ok(None) => {}
                 Ok(Some(add)) => {
-                    env.txn.lock((add.table, None), &add.key, LockMode::Adding);
+                    env.txn.lock_addition(env.store, &add);
                     return Turn::Order(Op::Add(add).encode());
                 }
                 Err(error) => return Turn::Done(Err(error)),

@@ -3,7 +3,7 @@
 use super::{Flow, Job, Phase, Progress, Session, interrupted};
 use crate::contention::retry::OVERTAKEN_MAX;
 use crate::contention::row_locks::RowLock;
-use crate::contention::taking::allow_local_inserts;
+use crate::contention::taking::{allow_local_inserts, lock_gaps};
 use crate::local::Local;
 use crate::request::Rest;
 use crate::risks::watch;
@@ -380,7 +380,7 @@ impl Session {
         {
             return self.failed(job, working, error, store);
         }
-        allow_local_inserts(own, store, local, ctx);
+        lock_gaps(allow_local_inserts(own, store, local, ctx), local, ctx);
         match job.send(own, store, self.vars.held.budget()) {
             Ok(None) => self.finished(job, working, ctx),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),

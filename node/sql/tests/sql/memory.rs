@@ -188,7 +188,8 @@ fn the_lowest_budget_limits_a_transaction_on_every_node() {
     assert!(refusal.to_string().contains("host.memory_bytes_max"), "{refusal}");
     done(&mut cluster, &mut session, "COMMIT");
     assert_eq!(code(&mut cluster, &mut session, "DELETE FROM t WHERE n = 2 AND LENGTH(body) = 1000"), 0);
-    assert!(cluster.nodes[2].store.usage().bytes < 5000, "only the refused statement was undone");
+    let left = done(&mut cluster, &mut session, "DELETE FROM t");
+    assert_eq!(affected(&left[0]), 0, "only the refused statement was undone");
 }
 
 thread_local! {

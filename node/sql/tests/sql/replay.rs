@@ -8,10 +8,16 @@ fn sql(cluster: &mut Cluster, session: &mut Session, text: &str) -> Result<Reply
     cluster.ask(session, Request::Sql { text: text.to_owned(), multi: false }).reply
 }
 
+fn replaying(defs: &[TableDef]) -> Cluster {
+    let mut cluster = Cluster::with(defs);
+    cluster.nodes.iter_mut().for_each(|node| node.replays = true);
+    cluster
+}
+
 /// Runs the statements `begun` in a transaction on one node. Before its COMMIT, another node commits the
 /// statement `between`. Returns the reply to the COMMIT, the table's final rows, and the number of replays.
 fn race(begun: &[&str], between: &str) -> (Result<Reply, Error>, Vec<(i64, i64)>, u64) {
-    let mut cluster = Cluster::with(&[pairs("t")]);
+    let mut cluster = replaying(&[pairs("t")]);
     let (mut one, mut two) = (cluster.session(1), cluster.session(2));
     cluster.run(&mut two, vec![insert("t", 1, 10), insert("t", 2, 20)]).expect("the table is empty");
     sql(&mut cluster, &mut one, "BEGIN").expect("it begins");
@@ -65,7 +71,7 @@ fn who_saw_rows_or_set_something_is_refused() {
 
 #[test]
 fn it_is_done_anew_as_often_as_it_loses_but_not_for_ever() {
-    let mut cluster = Cluster::with(&[pairs("t")]);
+    let mut cluster = replaying(&[pairs("t")]);
     let (mut one, mut two) = (cluster.session(1), cluster.session(2));
     cluster.run(&mut two, vec![insert("t", 1, 0)]).expect("the table is empty");
     sql(&mut cluster, &mut one, "BEGIN").expect("it begins");
@@ -93,7 +99,7 @@ fn it_is_done_anew_as_often_as_it_loses_but_not_for_ever() {
 
 #[test]
 fn under_galeras_rules_nothing_is_replayed() {
-    let mut cluster = Cluster::with(&[pairs("t")]);
+    let mut cluster = replaying(&[pairs("t")]);
     cluster.nodes.iter_mut().for_each(|node| node.galera = true);
     let (mut one, mut two) = (cluster.session(1), cluster.session(2));
     cluster.run(&mut two, vec![insert("t", 1, 10)]).expect("the table is empty");
@@ -108,7 +114,7 @@ fn under_galeras_rules_nothing_is_replayed() {
 fn an_id_that_was_handed_out_is_not_handed_out_again_and_one_that_was_given_is_kept() {
     let row = insert("t", 1, 10);
     for (text, done) in [("INSERT INTO n (v) VALUES (5)", false), ("INSERT INTO n VALUES (50, 5)", true)] {
-        let mut cluster = Cluster::with(&[pairs("t"), numbered("n")]);
+        let mut cluster = replaying(&[pairs("t"), numbered("n")]);
         let (mut one, mut two) = (cluster.session(1), cluster.session(2));
         cluster.run(&mut two, vec![row.clone()]).expect("the table is empty");
         for text in ["BEGIN", text, TAKE] {

@@ -150,6 +150,7 @@ fn a_write_after_a_stale_read_is_a_lost_update() {
 #[test]
 fn a_replayed_transaction_is_a_conflict() {
     let (mut cluster, mut a, mut b) = stock();
+    cluster.nodes[0].replays = true;
     all(&mut cluster, &mut a, "BEGIN; UPDATE t SET v = v - 1 WHERE id = 1");
     all(&mut cluster, &mut b, "UPDATE t SET v = v - 1 WHERE id = 1");
     all(&mut cluster, &mut a, "COMMIT");

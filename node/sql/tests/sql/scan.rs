@@ -84,6 +84,9 @@ proptest! {
 fn many_reads_are_certified_as_a_span() {
     for (outside, id) in [(false, 5_001), (true, 30_000)] {
         let mut cluster = Cluster::with(&[pairs("t")]);
+        let budget = plait_base::Budget::new(32 << 20, 0, Default::default);
+        cluster.nodes[0].local = Local::new(slot(1)).with_budget(budget);
+
         let (mut a, mut b) = (cluster.session(1), cluster.session(2));
         cluster.begin(&mut a, Isolation::Serializable);
         // Only even ids are read, but the odd ones between them are in the range.

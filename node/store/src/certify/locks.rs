@@ -165,7 +165,12 @@ impl Store {
     }
 
     /// The seqno of the newest mark of these modes on a key, or 0.
-    fn newest_mark(&self, space: KeySpace, modes: impl IntoIterator<Item = LockMode>, key: &[u8]) -> Seqno {
+    pub(crate) fn newest_mark(
+        &self,
+        space: KeySpace,
+        modes: impl IntoIterator<Item = LockMode>,
+        key: &[u8],
+    ) -> Seqno {
         let marks = modes.into_iter().map(|mode| self.lock_marks.at(&MarkRange::key(space, mode, key)));
         marks.max().unwrap_or_default()
     }

@@ -199,6 +199,19 @@ impl Txn {
         }
     }
 
+    /// The requests that keep this node's inserts out of the searches that stay certified, while the commit is under way.
+    pub fn searched_gaps(&self) -> Vec<LockRequest> {
+        if self.isolation != Isolation::ReadCommitted {
+            return Vec::new();
+        }
+
+        let gap = |keys: &LockedKeys| Wanted::Gap { keys: keys.keys(), below: false };
+        let searched = self.held.iter().filter(|(keys, _)| keys.guard == Guard::Searched);
+        searched
+            .map(|(keys, _)| LockRequest { space: keys.space, wanted: gap(keys), purpose: None })
+            .collect()
+    }
+
     /// The memory that the recorded locks need until the commit is applied.
     pub fn locks_bytes(&self) -> u64 {
         self.held.bytes()

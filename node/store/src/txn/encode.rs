@@ -27,7 +27,8 @@ impl Txn {
     /// Like [`encode`](Txn::encode), but before the encoding.
     pub fn write_set(&self, store: &Store) -> Option<WriteSet> {
         assert!(self.cascades.is_empty(), "what follows from a change is done before the next");
-        if !self.has_writes() && !(self.takes_part() && store.certifies_locks()) {
+        let is_needed = self.has_writes() || self.takes_part() && store.certifies_locks();
+        if !is_needed {
             return None;
         }
         let checks_marks = self.lists_locks && !self.galera && store.certifies_locks();
@@ -83,7 +84,13 @@ impl Txn {
 
             match (changed.map(|number| &mut set.rows[number]), named) {
                 (Some(_), _) if zoo::on(Bug::LockCountsFromChange) => {}
-                (Some(row), _) => (row.locked_at, row.read_at) = (row.locked_at.min(at), row.read_at.min(at)),
+                (Some(row), _) => {
+                    row.read_at = row.read_at.min(at);
+                    // The row's new index entries were locked only by the change, so a lock that has held does not count.
+                    if store.newest_mark(keys.space, LockMode::Update.rivals(), &row.key) > at {
+                        row.locked_at = row.locked_at.min(at);
+                    }
+                }
                 (None, Named::Lock(mode)) => set.locks.push(HeldLock { mode, keys: range }),
                 (None, named) if keys.row().is_some() => {
                     let held = matches!(named, Named::Existing);

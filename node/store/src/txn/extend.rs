@@ -15,9 +15,9 @@ use crate::zoo::Bug;
 use crate::{index, key, names, zoo};
 use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Seqno, Slot};
+use std::collections::BTreeSet;
 
-/// Maximum number of tracked keys (`KEYS_MAX`) and ranges (`RANGES_MAX`). A transaction that reads more
-/// cannot move its snapshot forward.
+/// Maximum number of tracked keys (`KEYS_MAX`) and ranges (`RANGES_MAX`). A further read stands for its whole table.
 const KEYS_MAX: usize = 1_024;
 const RANGES_MAX: usize = 512;
 /// Maximum number of keys that one snapshot extension examines when it rechecks ranges.
@@ -31,8 +31,8 @@ type Range = (TableId, Option<usize>, Vec<u8>, Option<Vec<u8>>);
 pub(super) struct UnlockedReads {
     keys: Vec<(TableId, Vec<u8>)>,
     ranges: Vec<Range>,
-    /// True if some reads are not tracked. The snapshot then cannot be extended.
-    lost_count: bool,
+    /// The tables in which some reads are not tracked. The snapshot can't pass any change of them.
+    untracked: BTreeSet<TableId>,
     /// True if a result depends on which tables exist.
     pub has_read_catalogue: bool,
 }
@@ -45,7 +45,7 @@ impl UnlockedReads {
         if self.keys.len() < rare::size("tracked keys", KEYS_MAX) && !rare::forced(Site::ReadsUntracked) {
             self.keys.push((table, key.to_vec()));
         } else {
-            self.give_up();
+            self.untracked.insert(table);
         }
     }
 
@@ -60,7 +60,7 @@ impl UnlockedReads {
         {
             self.ranges.push((table, index, from, to));
         } else {
-            self.give_up();
+            self.untracked.insert(table);
         }
     }
 
@@ -88,13 +88,9 @@ impl UnlockedReads {
         }
     }
 
-    /// Returns whether all reads so far are tracked.
-    pub fn is_complete(&self) -> bool {
-        !self.lost_count
-    }
-
-    fn give_up(&mut self) {
-        self.lost_count = true;
+    /// Returns whether all reads of a table are tracked so far.
+    pub fn tracks(&self, table: TableId) -> bool {
+        !self.untracked.contains(&table)
     }
 
     pub fn len(&self) -> (usize, usize) {
@@ -123,7 +119,7 @@ impl Txn {
         let reads = &self.unlocked;
         self.is_snapshot_seen
             && version.is_some_and(Version::is_row)
-            && (reads.lost_count
+            && (!reads.tracks(*table)
                 || reads.ranges.iter().any(covers)
                 || reads.keys.iter().any(|read| (&read.0, &read.1) == (table, key)))
     }
@@ -132,7 +128,7 @@ impl Txn {
     /// Returns whether the snapshot moved.
     pub fn extend(&mut self, store: &Store) -> bool {
         let (Some(at), now) = (self.snapshot, store.applied()) else { return false };
-        if now <= at || self.sees_newest() || self.unlocked.lost_count {
+        if now <= at || self.sees_newest() {
             return false;
         }
         // As in InnoDB, a look at the catalogue does not fix the snapshot.
@@ -198,6 +194,10 @@ impl Txn {
             set.locks.push(HeldLock { mode, keys });
         }
 
+        for id in &self.unlocked.untracked {
+            let table = place(&mut set, *id)?;
+            set.ranges.push(range(table, None, &[], None));
+        }
         for (id, it) in &self.unlocked.keys {
             let table = place(&mut set, *id)?;
             set.reads.push(key(table, it, at));

@@ -110,6 +110,10 @@ impl HeldLocks {
         self.locks.iter()
     }
 
+    pub fn has(&self, keys: &LockedKeys) -> bool {
+        self.locks.contains_key(keys)
+    }
+
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -65,7 +65,7 @@ impl Txn {
             }
             *budget -= 1;
             last = Some(entry);
-            if self.unlocked.is_complete() {
+            if self.unlocked.tracks(info.id) {
                 self.unlocked.key(info.id, index::split(def, entry).1);
             }
             let row = || {

@@ -240,6 +240,7 @@ impl Txn {
             };
         };
         let (info, table) = (Arc::clone(&scan.info), self.unaltered(store, &scan.info)?);
+        self.intend(info.id, mode.intention());
         let is_read = locking.is_clause() && !self.records_locks(&info);
         let gaps = self.isolation != Isolation::ReadCommitted;
         let rules = Rules { locking, mode, gaps, lists_rows: is_read || self.queued.wants(mode) };

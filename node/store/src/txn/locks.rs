@@ -10,8 +10,10 @@
 use crate::conflicts::LockMode;
 use crate::definition::IndexDef;
 use crate::key::Key;
+use crate::op::Add;
 use crate::store::Store;
 use crate::table::{TableId, TableInfo};
+use crate::txn::held::{Guard, LockedKeys};
 use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
 use crate::{index, key};
@@ -156,6 +158,11 @@ impl Txn {
         self.requests.drain(..)
     }
 
+    /// Returns whether one of those requests is for a table.
+    pub fn asks_for_table(&self) -> bool {
+        self.requests.iter().any(|it| matches!(it.wanted, Wanted::Key { mode, .. } if mode.is_of_table()))
+    }
+
     /// Number of rows that scans of primary keys have locked as runs. A row counts once for each scan.
     pub fn rows_in_runs(&self) -> u64 {
         self.rows_in_runs[0]
@@ -174,9 +181,28 @@ impl Txn {
         next.is_some_and(|entry| entry.starts_with(key))
     }
 
+    /// Returns whether the lock of an insert must stay: its key is written, or a later write has removed it again.
+    pub fn keeps_insert(&self, space: KeySpace, key: &[u8]) -> bool {
+        self.has_inserted(space, key)
+            || self.held.has(&LockedKeys::key(space, Guard::Lock(LockMode::Insert), key))
+    }
+
     /// Requests the lock of one key.
     pub fn lock(&mut self, space: KeySpace, key: &[u8], mode: LockMode) {
         self.want(space, Wanted::Key { key: key.into(), mode, keep: true });
+    }
+
+    /// Requests the locks of an addition. Its new index entries are not known yet, so the empty key of an index stands for them.
+    pub fn lock_addition(&mut self, store: &Store, add: &Add) {
+        self.lock((add.table, None), &add.key, LockMode::Adding);
+
+        let is_changed =
+            |column| add.by.iter().any(|it| it.0 == column) || add.stamps.iter().any(|it| it.0 == column);
+        for (at, def) in store.tables[&add.table].info().def.indexes.iter().enumerate() {
+            if def.parts.iter().any(|part| is_changed(part.column)) {
+                self.lock((add.table, Some(at)), &[], LockMode::Adding);
+            }
+        }
     }
 
     pub(super) fn want(&mut self, space: KeySpace, wanted: Wanted) {
@@ -196,6 +222,7 @@ impl Txn {
     /// Requests an intention lock, unless the statement has one that is as strong.
     pub(super) fn intend(&mut self, table: TableId, mode: LockMode) {
         match self.used.iter_mut().find(|(used, _)| *used == table) {
+            _ if !self.lists_locks => return,
             Some((_, intention)) if *intention >= Some(mode) => return,
             Some((_, intention)) => *intention = Some(mode),
             None => self.used.push((table, Some(mode))),

@@ -14,9 +14,9 @@ use crate::index::stands;
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::txn::held::{Guard, LockedKeys};
-use crate::txn::locks::{LockPurpose, Undone, lock_key};
+use crate::txn::locks::{KeyRange, LockPurpose, Undone, Wanted, lock_key};
 use crate::txn::scan::{Ahead, earlier};
-use crate::txn::{Part, Scan, Txn, Visitor, Walk};
+use crate::txn::{Isolation, Part, Scan, Txn, Visitor, Walk};
 use crate::value::Value;
 use crate::{index, key};
 use plait_base::Seqno;
@@ -158,7 +158,7 @@ impl Txn {
         values: &[Value],
         mode: LockMode,
     ) -> Result<Vec<(usize, Vec<u8>)>, Error> {
-        let mut rivals = Vec::new();
+        let (mut rivals, mut free) = (Vec::new(), Vec::new());
         for (n, def) in info.def.indexes.iter().enumerate().filter(|(_, def)| def.unique) {
             let (place, null) = index::place(info, def, |column| values[column].clone());
             if null {
@@ -193,6 +193,11 @@ impl Txn {
                 if here {
                     newest = newest.max(row.newest.seqno);
                     rivals.push((n, key.to_vec()));
+                    // Older rules know no lock on a unique value.
+                    if !store.follows_law() && !self.galera {
+                        let row = LockedKeys::key((info.id, None), Guard::Lock(LockMode::Parent), key);
+                        self.certify(info, row);
+                    }
                     break;
                 }
             }
@@ -206,6 +211,19 @@ impl Txn {
             }
             if let Some((key, winner)) = lost {
                 return Err(self.lost(info, &key, winner));
+            }
+            if rivals.is_empty() && self.isolation == Isolation::Serializable {
+                free.push((Some(n), KeyRange { to: Some(key::past(&place)), from: place }));
+            }
+        }
+
+        // An upsert changes the first rival, so it depends on the keys that were free, and that it will not insert.
+        if !rivals.is_empty() && mode.is_exclusive() && self.isolation == Isolation::Serializable {
+            for (index, keys) in except.iter().map(|key| (None, KeyRange::between(key, key))).chain(free) {
+                self.want(
+                    (info.id, index),
+                    Wanted::Searched { keys, rows: None, mode, backwards: false, keep: true },
+                );
             }
         }
         Ok(rivals)

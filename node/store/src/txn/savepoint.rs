@@ -106,7 +106,7 @@ impl Txn {
                 let row = LockedKeys::key((*table, None), Guard::Lock(LockMode::Update), key);
                 self.held.add(row, write.locked_at, LockPurpose::Write);
             }
-            if self.unlocked.is_complete() {
+            if self.unlocked.tracks(*table) {
                 self.unlocked.undone(&part.info, key, write.now.as_deref());
             }
         }

@@ -200,7 +200,7 @@ impl Txn {
     /// Records the scanned part of a range that is not locked: for certification, or for moving the snapshot.
     pub(super) fn walked(&mut self, scan: &Scan, ended: Walk) {
         let is_certified = self.isolation == Isolation::Serializable;
-        let is_wanted = is_certified || self.unlocked.is_complete();
+        let is_wanted = is_certified || self.unlocked.tracks(scan.info.id);
         let Some(keys) = is_wanted.then(|| scan.walked(ended)).flatten() else { return };
 
         if is_certified {

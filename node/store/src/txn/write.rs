@@ -7,10 +7,10 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::txn::held::{Guard, LockedKeys};
-use crate::txn::locks::KeyRange;
+use crate::txn::locks::{KeyRange, is_unique_value};
 use crate::txn::{Found, Isolation, Txn, Write, entry};
 use crate::value::Value;
-use crate::{key, row};
+use crate::{index, key, row};
 use plait_base::Seqno;
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -67,11 +67,9 @@ impl Txn {
         key: &[u8],
         mode: LockMode,
     ) -> Result<Found, Error> {
-        if self.lists_locks {
-            self.intend(info.id, LockMode::IntentionExclusive);
-        }
+        self.intend(info.id, LockMode::IntentionExclusive);
         let found = self.occupant(store, info, key, mode)?;
-        if found.row.is_none() && !found.own {
+        if found.row.is_none() {
             self.lock((info.id, None), key, LockMode::Insert);
         }
         Ok(found)
@@ -145,7 +143,19 @@ impl Txn {
 
         let change = [write.base.as_deref(), write.now.as_deref()];
         let is_overwritten = entry(store, info, key).is_some_and(|it| it.newest.seqno > locked_at);
-        if !is_overwritten && store.mark_against_change(info, key, change, locked_at).is_none() {
+        let is_value_taken = index::moves(info, key, change[0], change[1]).any(|(at, def, [_, new])| {
+            let value =
+                new.as_deref().map(|new| index::split(def, new).0).filter(|it| is_unique_value(def, it));
+            let holder = |value| store.table_as(info)?.holder(at, value, |other| other == key).0;
+            value
+                .and_then(holder)
+                .is_some_and(|other| entry(store, info, other).is_some_and(|it| it.newest.seqno > locked_at))
+        });
+
+        if !is_overwritten
+            && !is_value_taken
+            && store.mark_against_change(info, key, change, locked_at).is_none()
+        {
             write.locked_at = store.applied();
         }
         locked_at

@@ -245,7 +245,6 @@ pub const BY_OTHER_SESSIONS: &[Refusal] = &[
         while_waiting: Some("UPDATE t SET body = '' WHERE id = 9"),
         ..LOCKED
     },
-    // The node replays a transaction that has lost, so the conflict must also change the answer of its write.
     Refusal {
         name: "a unique value that another node takes",
         codes: &["1213"],
