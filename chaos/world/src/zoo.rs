@@ -115,7 +115,7 @@ impl Bug {
                 | O::FloorIsApplied
                 | O::FloorIsStable => &["lease"],
                 O::ForeignCursorServed => &["state", "panic"],
-                O::GrantsToLaggards => &["stall"],
+                O::GrantsToLaggards | O::TakenOutlastsTerm => &["stall"],
                 O::LeaseByCommit | O::UnfinishedEntryExpires => &["busy"],
                 O::OnlyNewestRequest => &["busy", "renewal"],
                 // This node votes although it has forgotten its promises. So there are two leaders, or Raft finds that
@@ -217,7 +217,7 @@ impl Bug {
             Bug::Order(order::Bug::OnlyNewestRequest) => "distant",
             Bug::Order(order::Bug::GrantsToLaggards) => "laggards",
             Bug::Order(order::Bug::ForeignCursorServed) => "donors",
-            Bug::Order(order::Bug::TermCountedEarly) => "terms",
+            Bug::Order(order::Bug::TermCountedEarly | order::Bug::TakenOutlastsTerm) => "terms",
             Bug::Order(
                 order::Bug::LearnerServes
                 | order::Bug::LearnerCounted
@@ -260,9 +260,7 @@ impl Bug {
             | Bug::Store(store::Bug::DenseBlocksOverlap)
             | Bug::Files(files::Bug::SingleSkipsDisk) => "single",
             Bug::Store(store::Bug::CollationNotCertified) => "names",
-            Bug::Store(
-                store::Bug::NewRowPassedOver | store::Bug::WriteSeesSnapshot | store::Bug::GapNotLocked,
-            ) => "gaps",
+            Bug::Store(store::Bug::NewRowPassedOver | store::Bug::WriteSeesSnapshot) => "gaps",
             Bug::Store(
                 store::Bug::LockLeavesNoMark
                 | store::Bug::MissedKeyNotCertified
@@ -272,7 +270,8 @@ impl Bug {
                 | store::Bug::ImportForgetsMarks,
             ) => "bookings",
             Bug::Store(
-                store::Bug::PrimaryGapIgnored
+                store::Bug::GapNotLocked
+                | store::Bug::PrimaryGapIgnored
                 | store::Bug::RemovedEntryForgotten
                 | store::Bug::LockCountsFromChange
                 | store::Bug::SharedMarkTooShort
@@ -367,7 +366,8 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
         S::RowGrantedEarly => &["queue"],
         S::ParentNotCertified => &["orders"],
-        S::LockNotFenced | S::TableLockNotCertified => &["count"],
+        S::LockNotFenced => &["count", "model"],
+        S::TableLockNotCertified => &["count"],
         S::PurgedUnderOthers => &["horizon"],
         S::RemovalNotExported => &["checkpoint"],
         S::GrowthNotCertified => &["memory"],
@@ -377,7 +377,8 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::AgreedByTwo => &["refused"],
         S::NewRowPassedOver => &["missed", "gaps"],
         S::MissedKeyNotCertified => &["missed", "exclusion"],
-        S::WriteSeesSnapshot | S::GapNotLocked => &["gaps"],
+        S::WriteSeesSnapshot => &["gaps"],
+        S::GapNotLocked => &["gaps", "model"],
         S::LockLeavesNoMark | S::WriteIgnoresMarks | S::IndexGapIgnored | S::SnapshotOlderThanLock => {
             &["exclusion"]
         }

@@ -12,6 +12,7 @@
 //! When the deadline passes, the outcome is a definite *no* if the proposal was never sent, and *unknown*
 //! otherwise. An ordered proposal has a much later deadline, because it can no longer be lost.
 
+use crate::zoo::{self, Bug};
 use plait_base::rare::{self, Site};
 use plait_base::{BootEpoch, Bytes, Mono, ProposalId, Reader, Room, Slot, Term, Writer, codec};
 use std::collections::{BTreeMap, VecDeque};
@@ -215,7 +216,9 @@ impl Origin {
                         || now.since(at) > patience
                         || rare::forced(Site::ProposalResent)
                 }
-                Stage::Taken(slot, in_term) => slot != leader || in_term != term,
+                Stage::Taken(slot, in_term) => {
+                    slot != leader || in_term != term && !zoo::on(Bug::TakenOutlastsTerm)
+                }
                 Stage::Ordered => false,
             };
             if due {

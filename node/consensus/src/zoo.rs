@@ -130,4 +130,6 @@ plait_base::planted_bugs! {
     ForeignCursorServed,
     /// A new term counts as durable with the last write before the one that has it.
     TermCountedEarly,
+    /// A proposal that a leader has taken is not sent again if the same node leads in a later term.
+    TakenOutlastsTerm,
 }

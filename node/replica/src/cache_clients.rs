@@ -55,6 +55,8 @@ pub(crate) struct CacheClients {
     refused: Vec<u64>,
     /// Clients that send their commands as ticket-based requests instead of using the Redis protocol.
     asked: BTreeMap<u64, Asked>,
+    /// Those of them that have begun with `RESUME`, each with true if it was closed between two requests.
+    resumed: BTreeMap<u64, bool>,
     /// True if commands are ready and only wait for the next step.
     working: bool,
     /// True if memory of removed keys remains to be freed.
@@ -119,6 +121,7 @@ impl CacheClients {
             reading: Vec::new(),
             refused: Vec::new(),
             asked: BTreeMap::new(),
+            resumed: BTreeMap::new(),
             working: false,
             frees: false,
             is_moving: false,
@@ -196,6 +199,7 @@ impl Replica {
     pub(crate) fn cache_input(&mut self, now: Now, client: SessionId, input: CacheInput) {
         let clients = &mut self.cache_clients;
         if matches!(input, CacheInput::Closed) {
+            clients.resumed.remove(&client.0);
             // Most sessions that end are not the cache's.
             let is_unknown = clients.server.as_ref().is_some_and(|server| server.door(client.0).is_none());
             if is_unknown && clients.arrivals.is_empty() {
@@ -215,6 +219,14 @@ impl Replica {
         door: Door,
         commands: Pipeline,
     ) {
+        // Such a client relies on the state of its connection, so it must not get a new one unnoticed.
+        if commands.bytes.starts_with(plait_cache::RESUME.as_bytes()) {
+            self.cache_clients.resumed.insert(session.0, false);
+        } else if self.cache_clients.resumed.get(&session.0) == Some(&true) {
+            let why = "it has closed this connection to the cache".to_owned();
+            return self.tell(ticket, Reply::Refused(Refusal::NotPrimary { why }));
+        }
+
         self.cache_clients.tickets.push((session.0, Some(ticket)));
         self.cache_clients.arrivals.push((now.mono, session.0, Arrival::Request { door, commands }));
     }
@@ -228,6 +240,7 @@ impl Replica {
         if matches!(sent.then, Then::Close(_)) {
             // The session's next request needs a newer read index.
             clients.reading.iter_mut().for_each(|reading| reading.clients.retain(|id| *id != sent.client));
+            clients.resumed.entry(sent.client).and_modify(|is_closed| *is_closed |= ticket.is_none());
         }
         match bytes.is_empty() {
             true => *bytes = sent.bytes,

@@ -50,6 +50,14 @@ impl Replica {
         }
     }
 
+    /// Ends the additions under way after a snapshot. Their entries may lie before it, and would then never be applied here.
+    pub(crate) fn reset_tally(&mut self) {
+        for (id, ticket) in std::mem::take(&mut self.adding) {
+            self.consensus.settle(id);
+            self.tell(ticket, Reply::Refused(Refusal::Unknown { id }));
+        }
+    }
+
     fn read_tally(&mut self, now: Now, ticket: Ticket, name: &[u8]) {
         if let Err(why) = self.consensus.may_read(now, Room::Tally) {
             return self.tell(ticket, Reply::Refused(Refusal::NotPrimary { why: why.to_owned() }));

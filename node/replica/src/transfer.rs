@@ -450,6 +450,7 @@ impl Replica {
         let old = std::mem::replace(&mut self.rooms, rooms);
         self.reset_cache(now, old.cache.state);
         self.reset_files(now.mono);
+        self.reset_tally();
         self.prepared = None;
         (self.checkpoints.mark, self.checkpoints.receiving) = (None, None);
         self.checkpoints.measure_from(self.consensus.log_appended_bytes());

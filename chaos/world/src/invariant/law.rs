@@ -163,15 +163,18 @@ impl Law {
     pub fn ended(&mut self, connection: u64, has_committed: bool) -> Result<(), String> {
         let Some(session) = self.sessions.get_mut(&connection) else { return Ok(()) };
         let mut held = std::mem::take(&mut session.transaction.held);
-        held.extend_from_slice(&session.own);
+        // A locked table takes part by itself, and does not make the transaction's other locks firm.
+        let (tables, names): (Vec<Held>, _) = session.own.iter().cloned().partition(|it| it.grant.is_firm);
+        held.extend(names);
         let until = if has_committed { session.asked } else { session.transaction.until };
-        let holder = Holder { held, until, has_committed, ..session.transaction };
+        let holders = [held, tables].map(|held| Holder { held, until, has_committed, ..session.transaction });
         if session.own.is_empty() {
             session.began = self.now;
         }
 
-        let found = self.ended.iter().try_for_each(|other| self.compare(&holder, other));
-        self.ended.push(holder);
+        let found =
+            self.ended.iter().try_for_each(|other| holders.iter().try_for_each(|it| self.compare(it, other)));
+        self.ended.extend(holders);
 
         let oldest = self.sessions.values().map(|it| it.began).min().unwrap_or(self.now);
         self.ended.retain(|it| !it.held.is_empty() && it.until >= oldest);

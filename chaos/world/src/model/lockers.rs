@@ -12,7 +12,7 @@ use super::{Causes, Commit, Model, RequestId};
 use crate::invariant::law::{Grant, Law, Lock, Space};
 use crate::plan::Plan;
 use crate::world::MS;
-use action::Action;
+use action::{Action, Form};
 use draw::{Generator, Step};
 use history::{History, RECEIPTS_READ};
 use locks::{Answer, ITEM};
@@ -21,13 +21,15 @@ use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
 use plait_sql::{Error, StepResult, Value};
 use plait_store::conflicts::LockMode;
+use plait_store::named;
 use std::collections::{BTreeMap, VecDeque};
 
 const CLOSE_PER_MILLE: u64 = 300;
 /// Without a fault, no request waits for so long.
 const WAIT_NS_MAX: u64 = 4000 * MS;
-/// The errors of a duplicate and of a missing parent, after which a transaction goes on.
-const ROW_ERRORS: [u16; 2] = [1062, 1452];
+const NOT_WAITING: u16 = 3572;
+/// The errors of a duplicate, of a missing parent and of NOWAIT, after which a transaction goes on.
+const ROW_ERRORS: [u16; 3] = [1062, 1452, NOT_WAITING];
 /// The errors of conflicts, time-outs and faults, after which the client closes its connection.
 const FINAL_ERRORS: [u16; 6] = [1047, 1105, 1180, 1205, 1213, 1317];
 
@@ -69,8 +71,7 @@ impl Step {
             Step::Rollback => "ROLLBACK".to_owned(),
             Step::GetLock => "SELECT GET_LOCK('lockers', 0.1)".to_owned(),
             Step::ReleaseLock => "DO RELEASE_LOCK('lockers')".to_owned(),
-            Step::LockTable(name, LockMode::TableRead) => format!("LOCK TABLES shop.{name} READ"),
-            Step::LockTable(name, _) => format!("LOCK TABLES shop.{name} WRITE"),
+            Step::LockTable(tables, _) => format!("LOCK TABLES {tables}"),
             Step::UnlockTables => "UNLOCK TABLES".to_owned(),
             Step::Other(sql) => sql.clone(),
             Step::Orphans(table) => format!(
@@ -138,6 +139,9 @@ impl Lockers {
         let own = self.history.enter(connection.txn, id.slot);
         own.locks.extend(grant.locks.iter().filter(|lock| !lock.mode.is_of_table()).cloned());
         own.is_firm |= grant.is_firm;
+        if error.is_some_and(|it| it.code().0 == NOT_WAITING) {
+            own.reach.truncate(own.earlier_reach);
+        }
         own.has_receipt |= matches!(action, Action::Receipt);
         self.law.granted(id.connection, grant);
 
@@ -192,9 +196,9 @@ impl Lockers {
             (Step::Run(_) | Step::Undone(_), _) if ROW_ERRORS.contains(&code) => {
                 return self.ran(id, step, None, Some(error));
             }
-            // A statement that keeps losing locks its tables by itself.
-            (Step::Commit, Error::Conflict { key, .. })
-                if self.law.are_waits_certain && !key.contains("LOCK TABLES") =>
+            // A statement that keeps losing locks its tables by itself, and a fault can take a named lock away.
+            (Step::Commit, Error::Conflict { table, key, .. })
+                if self.law.are_waits_certain && !key.contains("LOCK TABLES") && table != named::TABLE =>
             {
                 self.history.refused(txn).map_err(|why| format!("{why}: {error}"))?;
             }
@@ -210,7 +214,12 @@ impl Lockers {
 impl Model for Lockers {
     fn set_up(&self) -> Vec<String> {
         let children = self.generator.has_children.then_some(&action::CHILD_TABLE);
-        action::SET_UP.iter().chain(children).map(|sql| (*sql).to_owned()).collect()
+        [&self.generator.item_table]
+            .into_iter()
+            .chain(action::SET_UP)
+            .chain(children)
+            .map(|sql| (*sql).to_owned())
+            .collect()
     }
 
     fn may_wait(&self, _id: RequestId) -> bool {
@@ -247,7 +256,10 @@ impl Model for Lockers {
         }
         if let Step::Run(action) | Step::Undone(action) | Step::Alone(action) = step {
             let own = self.history.enter(connection.txn, id.slot);
-            own.reach.extend(action.reach(connection.level == "SERIALIZABLE"));
+            let is_serializable = connection.level == "SERIALIZABLE";
+            own.earlier_reach = own.reach.len();
+            own.reach.extend(action.reach(is_serializable));
+            own.has_skipped |= is_serializable && matches!(action, Action::Lock(_, _, Form::SkipLocked));
             own.may_be_firm |= action.may_be_firm();
         }
         if matches!(step, Step::Commit | Step::Alone(_)) {

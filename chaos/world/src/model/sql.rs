@@ -394,6 +394,7 @@ impl Model for SqlModel {
             earlier_parts: Vec::new(),
             answers: Default::default(),
         };
+        self.history.statements.extend(matches!(pending.command, Command::Run(..)).then_some(id));
         self.history.pending.insert(id, pending);
     }
 

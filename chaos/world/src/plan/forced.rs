@@ -63,7 +63,7 @@ pub(super) fn impact_max(seed: u64, profile: &str) -> Option<Impact> {
             2 | 4 => Some(Impact::Rerun),
             _ => Some(Impact::Refusal),
         },
-        "lockers" if seed % 5 == 0 => Some(Impact::Conflict),
+        "lockers" if seed.is_multiple_of(5) => Some(Impact::Conflict),
         "lockers" if seed % 5 < 3 => Some(Impact::Rerun),
         _ if !seed.is_multiple_of(2) => None,
         "swarm-std" | "bookings" | "triggers" | "names" => Some(Impact::Conflict),

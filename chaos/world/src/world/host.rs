@@ -90,7 +90,7 @@ pub struct Host {
     pub transfer: Option<Transfer>,
     /// Set while each start of this node is a forced recovery: the time of the last one.
     pub bootstraps_since: Option<u64>,
-    /// True if a snapshot has replaced the log and no checkpoint has been written since. In that case, the older
+    /// True if a snapshot or a start has replaced the log and no checkpoint has been written since. In that case, the older
     /// of the two checkpoint generations is unusable.
     pub one_generation: bool,
     /// The time at which it has last received or installed a snapshot.

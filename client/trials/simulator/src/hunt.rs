@@ -257,8 +257,11 @@ fn show(hunt: &Hunt, sum: &Sum, took: Duration, (verdict, thin): (Verdict, bool)
             Point::NAMES.iter().zip(sum.at_point).map(|(n, k)| ((*n).to_owned(), json!(k))).collect();
         let marks: serde_json::Map<String, serde_json::Value> =
             Mark::NAMES.iter().zip(&sum.with_mark).map(|(n, k)| ((*n).to_owned(), json!(k))).collect();
-        let paths: serde_json::Map<String, serde_json::Value> =
-            sum.paths().map(|(name, seeds)| (name.to_owned(), json!(seeds))).collect();
+        let paths: serde_json::Map<String, serde_json::Value> = sum
+            .paths()
+            .chain(plait_base::rare::RETIRED.map(|name| (name, 0)))
+            .map(|(name, seeds)| (name.to_owned(), json!(seeds)))
+            .collect();
         let value = json!({
             "schema": "plait.hunt/1", "profile": hunt.what.profile, "bug": hunt.what.bug, "verdict": verdict.word(),
             "seeds": sum.seeds, "failed": failed, "unknown": sum.unknown, "below_profile": sum.weak.len(),

@@ -15,8 +15,8 @@ pub enum Impact {
     Refusal,
 }
 
-/// Names that saved plans may contain, and that force nothing.
-pub const RETIRED: [&str; 1] = ["CommitCut"];
+/// Names of paths that no longer exist. Saved plans may contain them, and a hunt reports them as never taken.
+pub const RETIRED: [&str; 2] = ["CommitCut", "CommitPaused"];
 
 macro_rules! sites {
     ($($(#[$doc:meta])* $name:ident: $impact:ident, $per_mille:literal;)*) => {

@@ -9,8 +9,16 @@ pub const SHIFT: i64 = 100;
 /// Number of the values of `k`.
 pub const KINDS: i64 = 4;
 
-pub const SET_UP: &[&str] = &[
+/// A visitor is a row that only one client moves and deletes. Their ids begin here, and are even.
+pub const VISITORS: i64 = 100_000;
+
+/// In the second form, a search by `k` has only the beginning of a unique key.
+pub const ITEM_TABLES: [&str; 2] = [
     "CREATE TABLE IF NOT EXISTS shop.item (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT, KEY k (k))",
+    "CREATE TABLE IF NOT EXISTS shop.item (id INT PRIMARY KEY, u INT UNIQUE, k INT, v INT, UNIQUE k (k, id))",
+];
+
+pub const SET_UP: &[&str] = &[
     "CREATE TABLE IF NOT EXISTS shop.receipt (id INT AUTO_INCREMENT PRIMARY KEY, txn INT, at DATETIME(6), KEY (txn))",
     "CREATE TABLE IF NOT EXISTS shop.scrap (n INT)",
     "CREATE OR REPLACE VIEW shop.shelf AS SELECT * FROM shop.item",
@@ -77,6 +85,7 @@ pub enum Form {
     Plain,
     View,
     SkipLocked,
+    NoWait,
     /// Only the row with the lowest value, or with the highest.
     First,
     Last,
@@ -117,6 +126,25 @@ pub enum Action {
         id: i64,
         kind: i64,
         how: OnDuplicate,
+    },
+    /// An UPDATE of the row `id` that is joined to the lasting row `source`.
+    Join {
+        id: i64,
+        source: i64,
+    },
+    /// An INSERT IGNORE that selects from the lasting row `source`.
+    Derive {
+        id: i64,
+        kind: i64,
+        source: i64,
+    },
+    /// Inserts a visitor outside of the values of `k` that are searched, or with `false` deletes it.
+    Place(i64, bool),
+    /// Adds to `k` of a visitor, which then has the value `kind`.
+    Visit {
+        id: i64,
+        by: i64,
+        kind: i64,
     },
     /// An INSERT that fails in any case: at this unique value if a row has it, and otherwise at its own second row.
     Collide(i64),
@@ -161,6 +189,19 @@ impl Action {
                 format!("DELETE FROM shop.item WHERE {} AND id % 2 = 1", search.condition())
             }
             Action::Insert { id, kind, how } => insert(&format!("({id}, {id}, {kind}, {txn})"), how),
+            Action::Join { id, source } => {
+                format!(
+                    "UPDATE shop.item t JOIN shop.item s ON s.id = {source} SET t.v = t.v + 1 WHERE t.id = {id}"
+                )
+            }
+            Action::Derive { id, kind, source } => {
+                format!(
+                    "INSERT IGNORE INTO shop.item SELECT {id}, {id}, {kind}, v FROM shop.item WHERE id = {source}"
+                )
+            }
+            Action::Place(id, true) => insert(&format!("({id}, NULL, -1, 0)"), OnDuplicate::Fail),
+            Action::Place(id, false) => format!("DELETE FROM shop.item WHERE id = {id}"),
+            Action::Visit { id, by, .. } => format!("UPDATE shop.item SET k = k + {by} WHERE id = {id}"),
             Action::Collide(value) => {
                 let id = 1000 + txn;
                 insert(&format!("({id}, {value}, NULL, 0), ({id}, NULL, NULL, 0)"), OnDuplicate::Fail)
@@ -186,9 +227,13 @@ fn locking_read(search: Search, mode: LockMode, form: Form) -> String {
         _ => String::new(),
     };
     let clause = if mode == LockMode::Shared { "FOR SHARE" } else { "FOR UPDATE" };
-    let skips = if form == Form::SkipLocked { " SKIP LOCKED" } else { "" };
+    let waiting = match form {
+        Form::SkipLocked => " SKIP LOCKED",
+        Form::NoWait => " NOWAIT",
+        _ => "",
+    };
 
-    format!("SELECT id, {column}, v FROM {table} WHERE {}{order} {clause}{skips}", search.condition())
+    format!("SELECT id, {column}, v FROM {table} WHERE {}{order} {clause}{waiting}", search.condition())
 }
 
 fn insert(rows: &str, how: OnDuplicate) -> String {

@@ -1,6 +1,6 @@
 //! Draws the jobs of `lockers`. Each seed uses only some kinds of statement, so that one conflict seldom hides another.
 
-use super::action::{Action, Column, Form, ITEMS, KINDS, OnDuplicate, SHIFT, Search};
+use super::action::{Action, Column, Form, ITEM_TABLES, ITEMS, KINDS, OnDuplicate, SHIFT, Search, VISITORS};
 use plait_base::Draws;
 use plait_store::conflicts::LockMode;
 
@@ -8,12 +8,29 @@ const LEVELS: [&str; 5] =
     ["READ COMMITTED", "REPEATABLE READ", "REPEATABLE READ", "REPEATABLE READ", "SERIALIZABLE"];
 const COLUMNS: [Column; 6] =
     [Column::Id, Column::Id, Column::Id, Column::Unique, Column::Kind, Column::Unkeyed];
-const FORMS: [Form; 7] =
-    [Form::Plain, Form::Plain, Form::Plain, Form::View, Form::SkipLocked, Form::First, Form::Last];
+const FORMS: [Form; 8] = [
+    Form::Plain,
+    Form::Plain,
+    Form::Plain,
+    Form::View,
+    Form::SkipLocked,
+    Form::NoWait,
+    Form::First,
+    Form::Last,
+];
 const ON_DUPLICATE: [OnDuplicate; 5] =
     [OnDuplicate::Fail, OnDuplicate::Ignore, OnDuplicate::Update, OnDuplicate::Keep, OnDuplicate::Replace];
+/// Ways to lock `item`. If it is named twice, the stronger mode counts.
+const TABLE_LOCKS: [(&str, LockMode); 6] = [
+    ("shop.item READ", LockMode::TableRead),
+    ("shop.shelf READ", LockMode::TableRead),
+    ("shop.item WRITE", LockMode::TableWrite),
+    ("shop.shelf WRITE", LockMode::TableWrite),
+    ("shop.item WRITE, shop.item AS other READ", LockMode::TableWrite),
+    ("shop.shelf READ, shop.item WRITE", LockMode::TableWrite),
+];
 /// The number of the arms of [`Generator::action`].
-const ACTIONS: u64 = 11;
+const ACTIONS: u64 = 12;
 
 /// One request of a client.
 #[derive(Debug, Clone)]
@@ -30,7 +47,7 @@ pub enum Step {
     Rollback,
     GetLock,
     ReleaseLock,
-    /// Locks `item`, by its own name or by that of its view.
+    /// One of the [`TABLE_LOCKS`].
     LockTable(&'static str, LockMode),
     UnlockTables,
     /// A statement whose answer shows no lock.
@@ -44,10 +61,12 @@ pub struct Generator {
     /// The ids are below this.
     items: i64,
     pub has_children: bool,
-    /// The shares of the jobs that take a named lock, lock a table, and add a foreign key.
+    pub item_table: &'static str,
+    /// The shares of the jobs that take a named lock, lock a table, add a foreign key, and move a visitor.
     names_per_mille: u64,
     tables_per_mille: u64,
     definitions_per_mille: u64,
+    visits_per_mille: u64,
 }
 
 impl Generator {
@@ -63,9 +82,11 @@ impl Generator {
             actions,
             items: *draws.pick(&[ITEMS / 2, ITEMS]),
             has_children,
+            item_table: draws.pick::<&str>(&ITEM_TABLES),
             names_per_mille: *draws.pick(&[0, 100, 300]),
             tables_per_mille: *draws.pick(&[0, 0, 30, 150]),
             definitions_per_mille: *draws.pick(&[0, 0, 60]),
+            visits_per_mille: *draws.pick(&[0, 0, 300]),
         }
     }
 
@@ -75,10 +96,11 @@ impl Generator {
         if draws.chance(self.definitions_per_mille) {
             steps.extend(new_foreign_key(txn));
         } else if draws.chance(self.tables_per_mille) {
-            let mode = *draws.pick(&[LockMode::TableRead, LockMode::TableWrite]);
+            let (tables, mode) = *draws.pick(&TABLE_LOCKS);
             let own = if mode == LockMode::TableWrite { self.action(draws) } else { Action::Read(None) };
-            let name = draws.pick::<&str>(&["item", "shelf"]);
-            steps.extend([Step::LockTable(name, mode), Step::Alone(own), Step::UnlockTables]);
+            steps.extend([Step::LockTable(tables, mode), Step::Alone(own), Step::UnlockTables]);
+        } else if draws.chance(self.visits_per_mille) {
+            steps.extend(visit(VISITORS + 2 * txn, kind(draws)).map(Step::Alone));
         } else if self.has_children && draws.chance(20) {
             steps.push(Step::Orphans("part".to_owned()));
         } else if draws.chance(250) {
@@ -155,6 +177,8 @@ impl Generator {
                 how: *draws.pick(&ON_DUPLICATE),
             },
             9 => Action::Delete(search),
+            10 if draws.chance(500) => Action::Join { id, source: self.id(draws) / 2 * 2 },
+            10 => Action::Derive { id: id | 1, kind: kind(draws), source: self.id(draws) / 2 * 2 },
             _ if draws.chance(500) => Action::Child(Column::Id, id),
             _ => Action::Child(Column::Unique, unique),
         }
@@ -177,6 +201,16 @@ impl Generator {
 
 fn kind(draws: &mut Draws) -> i64 {
     draws.below(KINDS as u64) as i64
+}
+
+/// Lets a row pass through one value of `k` by two additions, which go into the log as statements.
+fn visit(id: i64, kind: i64) -> [Action; 4] {
+    [
+        Action::Place(id, true),
+        Action::Visit { id, by: kind + 1, kind },
+        Action::Visit { id, by: -kind - 1, kind: -1 },
+        Action::Place(id, false),
+    ]
 }
 
 /// Adds a foreign key while other transactions delete its parents.

@@ -13,9 +13,12 @@ pub const RECEIPTS_READ: i64 = 30;
 pub struct Transaction {
     slot: Slot,
     began: u64,
-    /// All locks that it may have.
+    /// All locks that it may have, and the number of those before its last statement.
     pub reach: Vec<Lock>,
+    pub earlier_reach: usize,
     pub may_be_firm: bool,
+    /// True if it has used SKIP LOCKED at SERIALIZABLE. What that passes is certified, although nobody waits for it.
+    pub has_skipped: bool,
     /// The locks that it certainly has, and whether one of them is firm.
     pub locks: Vec<Lock>,
     pub is_firm: bool,
@@ -51,7 +54,9 @@ impl History {
             slot,
             began,
             reach: Vec::new(),
+            earlier_reach: 0,
             may_be_firm: false,
+            has_skipped: false,
             locks: Vec::new(),
             is_firm: false,
             has_receipt: false,
@@ -119,10 +124,12 @@ impl History {
     pub fn refused(&self, txn: i64) -> Result<(), String> {
         let own = &self.transactions[&txn];
         let is_rival = |it: &Transaction| {
+            let could_wait = it.slot == own.slot && !it.is_lost && !it.has_skipped && !own.has_skipped;
             let may_have_won = it.commit_sent.is_some() && it.acknowledged.is_none_or(|at| at > own.began);
             may_have_won
                 && it.may_be_firm
-                && (it.slot != own.slot || it.is_lost)
+                && !could_wait
+                && !std::ptr::eq(it, own)
                 && conflicts(&own.reach, &it.reach)
         };
 

@@ -83,6 +83,7 @@ impl Action {
         let searched = |search| if has_gaps { passed(search, mode) } else { Vec::new() };
 
         match self {
+            Action::Lock(..) if answer.error.is_some() => return grant,
             Action::Lock(search, _, form) => {
                 locks.extend(answer.rows.iter().map(|(id, _)| row(*id, mode)));
                 locks.extend(match (form, answer.rows.first()) {
@@ -117,6 +118,13 @@ impl Action {
                 locks.extend(found(search, LockMode::Exclusive).into_iter().filter(|_| answer.affected > 0));
             }
             Action::Insert { id, kind, how } => inserted(id, kind, how, answer, &mut grant),
+            Action::Join { .. } | Action::Visit { .. } if answer.matched == 0 => return grant,
+            Action::Join { id, source } => locks.extend([row(id, mode), row(source, LockMode::Shared)]),
+            Action::Derive { id, kind, source } => {
+                locks.extend(has_gaps.then(|| row(source, LockMode::Shared)));
+                inserted(id, kind, OnDuplicate::Ignore, answer, &mut grant);
+            }
+            Action::Visit { kind, .. } => locks.push(Lock::one(KINDS, kind, LockMode::Insert)),
             Action::Collide(value) => {
                 let is_taken = answer.error.as_ref().is_some_and(|(_, text)| text.ends_with(".u'"));
                 locks.extend(is_taken.then(|| Lock::one(UNIQUE_VALUES, value, LockMode::Shared)));
@@ -129,7 +137,7 @@ impl Action {
                 locks.extend(id.map(|id| row(id, mode)));
                 grant.is_firm = true;
             }
-            Action::Receipt => {}
+            Action::Receipt | Action::Place(..) => {}
         }
 
         // SKIP LOCKED takes nothing if it finds nothing.
@@ -165,8 +173,14 @@ impl Action {
             }
             Action::Rekey(id) | Action::Insert { id, .. } => changed(id),
             Action::Delete(search) => {
-                [searched(search, LockMode::Insert), changed(search.low % SHIFT)].concat()
+                let deleted = (search.low..=search.high).flat_map(|value| changed(value % SHIFT));
+                searched(search, LockMode::Insert).into_iter().chain(deleted).collect()
             }
+            Action::Join { id, source } => {
+                [searched(Search::one(Column::Id, id), mode), vec![row(source, LockMode::Shared)]].concat()
+            }
+            Action::Derive { id, source, .. } => [changed(id), vec![row(source, LockMode::Shared)]].concat(),
+            Action::Visit { id, .. } | Action::Place(id, _) => changed(id),
             Action::Collide(value) => vec![Lock::one(UNIQUE_VALUES, value, LockMode::Shared)],
             Action::Child(column, value) => {
                 vec![Lock::one(space(column), value, mode), gap(Search::one(column, value))]

@@ -41,7 +41,9 @@ pub(super) fn may_propose(session: &SessionState, command: &Command) -> bool {
 
 /// Returns whether the error denies something that the request has done.
 fn denies_commit(pending: &Pending, error: &Error) -> bool {
-    match pending.command {
+    match &pending.command {
+        // A query commits only its locks, and can still fail while its rows are sent.
+        Command::Run(statement, _) if !statement.writes() && !error.retry() => false,
         Command::Run(..) | Command::Commit | Command::Autocommit(_) => pending.committed_as.is_some(),
         Command::Alter(..) | Command::Truncate(_) if pending.has_changed_definition => true,
         // The other commands may fail after their implicit commit.

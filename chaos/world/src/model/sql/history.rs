@@ -44,6 +44,8 @@ pub struct History {
     pub verdicts: BTreeMap<ProposalId, bool>,
     /// The operations in the log that have only prepared a commit.
     pub preparations: BTreeSet<ProposalId>,
+    /// The requests that run a statement on rows. The locks of one that starves may commit after its answer.
+    pub statements: BTreeSet<RequestId>,
     pub holders: Holders,
     /// The tables that each piece writes.
     pieces: BTreeMap<Seqno, Vec<TableId>>,
@@ -80,6 +82,7 @@ impl History {
             pending: BTreeMap::new(),
             verdicts: BTreeMap::new(),
             preparations: BTreeSet::new(),
+            statements: BTreeSet::new(),
             holders: Holders::default(),
             pieces: BTreeMap::new(),
         }
@@ -148,7 +151,7 @@ impl History {
 
     /// Returns whether the operation locks the tables of a statement that keeps losing conflicts.
     fn is_lock_of_starving(&self, id: RequestId, op: &Op, store: &Store) -> bool {
-        self.pending.get(&id).is_some_and(|it| matches!(it.command, Command::Run(..)))
+        self.statements.contains(&id)
             && self.written_tables(op).into_iter().any(|table| store.name_of(table) == Some(named::TABLE))
     }
 
