@@ -3,8 +3,7 @@
 
     bench/locks.py 13311
 
-Six clients on three nodes lock any of ten rows, and each changes only its own. Where Plait does not
-certify a lock, the next workload takes the same lock in a form that it does certify. The result is JSON, for bench/measure.py.
+Six clients on three nodes lock any of ten rows, and each changes only its own. The result is JSON, for bench/measure.py.
 """
 
 import argparse
@@ -17,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pymysql
 from pymysql.cursors import Cursor
 
+NODES = 3
 CLIENTS = 6
 SHOPS = 10
 SECONDS = 3
@@ -28,16 +28,23 @@ SCHEMA = [
     "USE lock_costs",
     "CREATE TABLE shop (id INT PRIMARY KEY, code INT, n INT)",
     "CREATE TABLE sale (id SERIAL, shop INT, FOREIGN KEY (shop) REFERENCES shop (id))",
+    "CREATE TABLE job (id INT PRIMARY KEY, due DOUBLE)",
     "INSERT INTO shop VALUES " + ", ".join(f"({id}, {id}, 0)" for id in range(SHOPS)),
 ]
 SELL = "INSERT INTO sale (shop) VALUES ({any})"
 COUNT = "UPDATE shop SET n = n + 1 WHERE id = {own}"
-WORKLOADS = {
-    "`FOR UPDATE`, then an insert": ["SELECT n FROM shop WHERE id = {any} FOR UPDATE", SELL],
-    "a foreign key": [SELL, COUNT],
-    "a foreign key, with `FOR SHARE`": ["SELECT n FROM shop WHERE id = {any} FOR SHARE", SELL, COUNT],
-    "UPDATE without a key": ["UPDATE shop SET n = n + 1 WHERE code = {own}"],
-    "UPDATE with the range of all keys": ["UPDATE shop SET n = n + 1 WHERE id >= 0 AND code = {own}"],
+ENQUEUE = "REPLACE INTO job VALUES ({own}, RAND())"
+POLL = "SELECT id FROM job WHERE due < 0 LIMIT 1 FOR UPDATE"
+
+# The statements of the measured clients, and those of one more client on each node.
+WORKLOADS: dict[str, tuple[list[str], list[str]]] = {
+    "`FOR UPDATE`, then an insert": (["SELECT n FROM shop WHERE id = {any} FOR UPDATE", SELL], []),
+    "a foreign key": ([SELL, COUNT], []),
+    "a foreign key, with `FOR SHARE`": (["SELECT n FROM shop WHERE id = {any} FOR SHARE", SELL, COUNT], []),
+    "UPDATE with a key": ([COUNT], []),
+    "UPDATE without a key": (["UPDATE shop SET n = n + 1 WHERE code = {own}"], []),
+    "a queue's writers": ([ENQUEUE], []),
+    "the same beside idle pollers": ([ENQUEUE], [POLL]),
 }
 
 
@@ -46,7 +53,7 @@ def connect(port: int) -> Cursor:
 
 
 def client(port: int, number: int, statements: list[str]) -> Counter[str]:
-    cursor = connect(port + number % 3)
+    cursor = connect(port + number % NODES)
     cursor.execute("USE lock_costs")
     outcomes: Counter[str] = Counter()
 
@@ -54,8 +61,7 @@ def client(port: int, number: int, statements: list[str]) -> Counter[str]:
     while time.monotonic() < end:
         shop = random.randrange(SHOPS)
         try:
-            # The query keeps the node from replaying a refused transaction.
-            for statement in ["BEGIN", *statements, "SELECT 1", "COMMIT"]:
+            for statement in ["BEGIN", *statements, "COMMIT"]:
                 cursor.execute(statement.format(own=number, any=shop))
             outcomes["commits"] += 1
         except pymysql.OperationalError as error:
@@ -75,9 +81,13 @@ def main() -> None:
         owner.execute(statement)
 
     rates = {}
-    for name, statements in WORKLOADS.items():
-        with ThreadPoolExecutor(CLIENTS) as pool:
+    for name, (statements, beside) in WORKLOADS.items():
+        with ThreadPoolExecutor(CLIENTS + NODES) as pool:
             runs = [pool.submit(client, port, number, statements) for number in range(CLIENTS)]
+            others = [pool.submit(client, port, number, beside) for number in range(NODES) if beside]
+
+        for other in others:
+            other.result()
         rates[name] = {outcome: sum(run.result()[outcome] for run in runs) / SECONDS for outcome in ["commits", "aborts"]}
 
     owner.execute(SCHEMA[0])
