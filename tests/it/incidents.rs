@@ -18,7 +18,7 @@ const SECTIONS: &[(&str, Outcome, Outcome)] = &[
     ("An extension brings", Some(&["COUNT(*) 0"]), Some(&["COUNT(*) 1"])),
     ("Two nodes take one lock", Some(&["second 1"]), Some(&["second 0"])),
     ("One node hangs", Some(&["n3 paused", "Valid"]), Some(&["Valid"])),
-    ("Two nodes lower one stock", Some(&["1213", "qty 9"]), Some(&["qty 8"])),
+    ("Two nodes lower one stock", Some(&["1213", "qty 9"]), Some(&["1213", "qty 9"])),
     ("An update is lost", Some(&["both are sold", "qty 9"]), Some(&["1213", "qty 9"])),
     ("A backup makes reads stale", Some(&["qty 10"]), None),
     ("A read on a slow node", None, Some(&["qty 4"])),

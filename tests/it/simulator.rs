@@ -63,12 +63,12 @@ fn a_recorded_seed_is_replayed_and_a_missing_one_is_searched_for() {
     let searched = "no recorded seed finds";
 
     // With `--seeds 0`, only the recorded seed runs.
-    write(r#"{"ClockReadBefore": 27}"#);
+    write(r#"{"ClockReadBefore": 39}"#);
     assert!(!zoo(&["--replay", file, "--seeds", "0"]).ok().err.contains(searched));
     write(r#"{"ClockReadBefore": 1}"#);
     assert_eq!(zoo(&["--replay", file, "--seeds", "0"]).code, Some(1));
 
-    write(r#"{"ClockReadBefore": 27, "NoSync": null}"#);
+    write(r#"{"ClockReadBefore": 39, "NoSync": null}"#);
     assert!(zoo(&["--record", file, "--bug", "NoSync"]).ok().err.contains(searched));
     let replayed = zoo(&["--replay", file, "--seeds", "0"]).ok();
     assert!(replayed.out.contains("2 of 2 seen"), "{replayed}");

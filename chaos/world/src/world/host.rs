@@ -113,6 +113,11 @@ pub struct Copy {
 }
 
 impl Host {
+    /// Notes the last entry at a start. A log that has ended before the newest checkpoint begins anew there.
+    pub fn note_log_end(&mut self, last: plait_base::Index) {
+        self.one_generation |= last.0 > 0 && last == self.kv.newest_index();
+    }
+
     /// A copy of the present directory.
     pub fn copied(&self) -> Copy {
         let (disk, kv, contents) = (self.disk.clone(), self.kv.clone(), self.contents.copied());

@@ -220,11 +220,7 @@ impl World {
                 let what = format!("{slot} refuses a message of {from}, although {from} is healthy: {why}");
                 self.judge.broken("refused", what);
             }
-            // A log that has ended before the newest checkpoint begins anew there.
-            Event::Consensus(Consensus::Started { last, .. }) => {
-                let host = self.host(slot);
-                host.one_generation |= last > Index::ZERO && last == host.kv.newest_index();
-            }
+            Event::Consensus(Consensus::Started { last, .. }) => self.host(slot).note_log_end(last),
             Event::Consensus(Consensus::TornTailCut { .. }) => self.counts.torn_tails += 1,
             Event::IdsReserved { table, first, last } => {
                 let host = self.host(slot);

@@ -65,7 +65,8 @@ impl Session {
         // Whoever has a row of a locked table waits for that table, so the table's holder must not wait for another node.
         let may_queue = !working.is_told && !ctx.galera && !self.vars.locks.has_tables() && !is_planted;
         let is_done = matches!(turn, Turn::Done(Ok(())));
-        let asks = may_queue && is_done && (is_open || txn.takes_part());
+        // An autocommit write that changes nothing is not meant as a lock. If it ran again, an upsert would use up another id.
+        let asks = may_queue && is_done && (is_open || txn.takes_part() && txn.has_touched());
         let rows = asks.then(|| queued_rows(txn, store, local));
         let rows = rows.and_then(|rows| local.queues.cluster.missing(ctx.now.mono, me, rows));
 
