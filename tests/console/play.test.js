@@ -362,6 +362,25 @@ test("a scenario opens from the command line, from a link and from a file, and g
   await shows("#scenario [aria-current]", "ada@n2>");
 });
 
+test("a scenario's sessions have columns, and its run can be repeated by another server's rules", async () => {
+  const file = join(scratch, "lost.plait");
+  writeFileSync(file, ["setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 7)", "ada> BEGIN; SELECT v INTO @had FROM t",
+    "ben> UPDATE t SET v = 9", "ada> UPDATE t SET v = @had + 1; COMMIT", "check> SELECT v FROM t WHERE v < 9"].join("\n"));
+  await visit("#seed=0", "native");
+  await leaving(() => page.setInputFiles("input[type=file]", file));
+  await shows("#scenario-names", "adaben");
+  assert.ok(await page.isHidden("#sql"));
+  await press("Play");
+  await shows("#scenario samp.bad", "error 1213");
+
+  await leaving(() => press("innodb"));
+  await shows("#scenario [aria-pressed=true]", "innodb");
+  await press("Play");
+  await shows("#scenario-lines", "@had = 7");
+  await shows("#headline", "The scenario fails in line 5.");
+  await assertReadable(page, "play-finding");
+});
+
 test("a shrunk plan opens, and ends with its violation", async () => {
   const small = join(scratch, "small.json");
   chaos("shrink", "--seed", "1", "--bug", "NoSync", "--runs", "20", "--out", small);

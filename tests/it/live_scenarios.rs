@@ -96,6 +96,38 @@ fn three_services_and_a_kill_before_the_reply_give_the_simulators_answers() {
 }
 
 #[test]
+fn one_mariadb_and_one_redis_give_the_answers_of_their_imitation() {
+    if !need::program("mariadbd") || !need::program("redis-server") {
+        return;
+    }
+    let text = r"
+$ variables on
+setup> CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, v INT); INSERT INTO t (v) VALUES (0), (0)
+ada@n1> BEGIN; SELECT v INTO @v FROM t WHERE id = 1
+ben@n2> BEGIN; UPDATE t SET v = 5 WHERE id = 1
+ada> UPDATE t SET v = @v + 1 WHERE id = 1
+waits
+ben> COMMIT
+ada: ok 1
+ada:cache> SET old @v; SET brief 1 EX 600
+$ expire brief
+$ kill leader --before-reply
+ada> COMMIT
+unknown
+$ up
+check> SELECT id, v FROM t
+(1, 1) (2, 0)
+check:cache> MGET old brief
+(0) (NULL)
+";
+
+    let place = Cluster::new("single");
+    test(&place, text, &["--like", "innodb"]).ok();
+    test(&place, text, &["--like", "innodb", "--live"]).ok();
+    assert!(private_homes(&place).is_empty());
+}
+
+#[test]
 fn a_line_that_the_target_cannot_do_is_refused_before_the_run() {
     let place = Cluster::new("unable");
     let refusals = [

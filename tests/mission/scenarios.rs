@@ -73,10 +73,46 @@ fn a_finding_is_the_same_each_time_and_finds_its_schema() {
 
     assert_eq!(folder.test("--explore s", 1).out, folder.test("--explore s --jobs 1", 1).out);
     assert!(folder.test("plait-findings", 1).out.contains("No serial run with all or nothing of a"));
-    assert!(folder.test("--explore --faults none .", 0).out.contains("Galera guarantees less"));
+    assert!(folder.test("--explore --faults none .", 0).out.contains("--like innodb|galera"));
 
     assert!(folder.test("--explore s --save s", 1).out.contains("s/half.finding.plait"));
     assert_eq!(folder.read("s/half.plait"), scenario);
+}
+
+#[test]
+fn the_verdict_has_a_row_for_each_server_and_the_named_one_decides() {
+    let lost = "setup> CREATE TABLE t (v INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0)\n\
+                a> BEGIN; SELECT n INTO @n FROM t\na> UPDATE t SET n = @n + 1; COMMIT\n\
+                b> BEGIN; SELECT n INTO @n FROM t\nb> UPDATE t SET n = @n + 1; COMMIT";
+    let named = format!("$ up --like innodb\n{lost}");
+    let folder = Folder::with("like", &[("lost.plait", lost), ("named.plait", &named)]);
+
+    let text = folder.test("--explore --faults none lost.plait", 0).out;
+    assert!(
+        text.starts_with("Valid on plait, but invalid on innodb and galera") && text.contains("@n = 0"),
+        "{text}"
+    );
+
+    let document = folder.test("--explore --faults none --json lost.plait", 0).json();
+    let servers = &document["scenarios"][0]["servers"];
+    assert_eq!([0, 1, 2].map(|at| &servers[at]["like"]), ["innodb", "galera", "plait"]);
+    assert_eq!([0, 1, 2].map(|at| &servers[at]["verdict"]), ["invalid", "invalid", "valid"]);
+
+    for line in
+        ["--explore --like galera lost.plait", "--explore named.plait", "plait-findings/lost.innodb.plait"]
+    {
+        folder.test(line, 1);
+    }
+    folder.test("--explore --faults none --like plait named.plait", 0);
+    folder.test("--explore --faults none --like plait --forbid 1213 named.plait", 1);
+    for line in [
+        "--like oracle",
+        "--like innodb --set read=local",
+        "--explore --like innodb --faults cut",
+        "--forbid x",
+    ] {
+        folder.test(&format!("{line} lost.plait"), 2);
+    }
 }
 
 #[test]

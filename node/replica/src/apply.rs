@@ -22,10 +22,20 @@ impl Replica {
             }
 
             let (out, sessions, counters) = (&mut self.out, &self.sessions, &mut self.counters);
+            let aborts = self.config.galera_compat && sessions.len() > 0;
+            let mut applier_locks = Vec::new();
             let each = |store: &Store, outcome: Outcome<'_, Verdict>| {
                 note(me, store, &outcome, sessions, counters, out);
+
+                let is_new = !outcome.duplicate && matches!(outcome.verdict, Verdict::Done { .. });
+                if aborts && is_new && outcome.proposal.id.slot != me {
+                    applier_locks.extend(store.applier_locks(&outcome.proposal.op, outcome.place.seqno));
+                }
             };
-            let Some(own) = self.rooms.store.advance(me, &mut budget, each) else { break };
+            let own = self.rooms.store.advance(me, &mut budget, each);
+            self.abort_holders(&applier_locks);
+
+            let Some(own) = own else { break };
             self.counters.entries_applied += 1;
             self.report(now, Room::Store);
             for (id, verdict) in own {

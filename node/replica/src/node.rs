@@ -14,6 +14,7 @@ use crate::mail::Frame;
 use crate::reference::Observation;
 use crate::replies::Replies;
 use crate::rooms::{Importer, Rooms};
+use crate::scenarios::SqlImage;
 use crate::sessions::Sessions;
 use crate::tally_requests::{Adding, Reading};
 use crate::transfer::{Incoming, Prepared};
@@ -83,6 +84,15 @@ impl Replica {
     /// Opens a node from the disk contents in `boot`, and reads nothing else. The first flush returns any
     /// required writes.
     pub fn open(config: Config, boot: Boot) -> Result<Outlined<Replica>, OpenError> {
+        Replica::open_on(config, boot, None)
+    }
+
+    /// Like [`open`](Self::open), in a cluster whose log begins with the state of `image`. Each start needs that image.
+    pub fn open_on(
+        config: Config,
+        boot: Boot,
+        image: Option<&SqlImage>,
+    ) -> Result<Outlined<Replica>, OpenError> {
         let map_key = map_key(&config);
         let settings = config.limits.store.clone();
         let rooms = config.rooms();
@@ -148,7 +158,11 @@ impl Replica {
                 consensus.state_installed(head.members, &rooms.chains());
                 rooms
             }
-            None => Importer::empty(settings, map_key, &rooms),
+            None => {
+                let mut rooms = Importer::empty(settings, map_key, &rooms);
+                image.inspect(|image| image.install(&mut rooms));
+                rooms
+            }
         };
         let mut here = BTreeSet::new();
         let mut each = |name, _| {
@@ -563,6 +577,7 @@ pub(crate) fn local(config: &Config) -> Local {
         .with_held_max(config.limits.held_bytes_max)
         .with_budget(config.limits.budget.clone());
     local.piece_bytes = config.limits.writeset_piece_bytes;
+    local.queues.queues_upgrades = config.galera_compat;
     if config.single || config.has_dense_ids {
         local = local.with_dense_ids();
     }

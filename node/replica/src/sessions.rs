@@ -3,6 +3,7 @@
 //! A session that may not read yet waits a limited time for a lease or for the read index. Each reply goes to
 //! `replies`, which holds the reply until the position it depends on is stable.
 
+mod aborting;
 mod ordering;
 mod revoking;
 
@@ -130,6 +131,10 @@ impl Sessions {
             ended: Counts::default(),
             traffic: Traffic::default(),
         }
+    }
+
+    pub fn get(&self, id: SessionId) -> Option<&Session> {
+        self.clients.get(&id).map(|client| &client.session)
     }
 
     pub fn len(&self) -> usize {

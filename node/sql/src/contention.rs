@@ -10,8 +10,11 @@
 //!   cannot conflict.
 //! - `retry`: a statement is run again after a conflict, in a new transaction or with a newer snapshot.
 //! - `replay`: a write-only transaction that failed certification at COMMIT is run again, if `sql.replay` is on.
+//!
+//! `imitation` takes some of this back under `galera_compat`.
 
 pub(crate) mod addition;
+pub(crate) mod imitation;
 pub(crate) mod reached;
 pub(crate) mod replay;
 pub(crate) mod retry;

@@ -41,8 +41,8 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["EXECUTE"], |it, _| prepared::execute_named(it)),
     (&["DEALLOCATE", "PREPARE"], |it, _| prepared::deallocate(it)),
     (&["DROP", "PREPARE"], |it, _| prepared::deallocate(it)),
-    (&["LOCK", "TABLES"], |it, _| settings::lock_tables(&mut it.tokens, it.vars, it.ctx)),
-    (&["LOCK", "TABLE"], |it, _| settings::lock_tables(&mut it.tokens, it.vars, it.ctx)),
+    (&["LOCK", "TABLES"], |it, _| settings::lock_tables(&mut it.tokens, it.vars)),
+    (&["LOCK", "TABLE"], |it, _| settings::lock_tables(&mut it.tokens, it.vars)),
     (&["UNLOCK", "TABLES"], |it, _| Ok(settings::unlock_tables(it.vars))),
     (&["UNLOCK", "TABLE"], |it, _| Ok(settings::unlock_tables(it.vars))),
     (&["SHUTDOWN"], |_, _| {

@@ -34,15 +34,17 @@ pub use activity::{Counts, Others, Process, Traffic};
 pub use bind::stored::compile_check;
 pub use bind::view::view_rank;
 pub use contention::row_locks::RowLockTable;
+pub use contention::row_locks::deadlock::DeadlockWait;
 pub use contention::row_locks::report::LockCounters;
 pub use contention::row_queues;
 pub use function::Warning;
 pub use function::like::matches as like;
 pub use function::reals::float_text;
-pub use local::Local;
+pub use local::{Local, LocalCopy};
 pub use parse::delimited::{File, WantedFile};
 pub use parse::text::{EXPR_DEPTH_MAX, TREE_DEPTH_MAX};
 pub use plait_store::memory::{self, Capacity, Usage};
+pub use plait_store::txn::{Access, AccessKind};
 pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
     IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,

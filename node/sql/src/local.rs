@@ -34,6 +34,13 @@ pub struct Local {
     pub(crate) globals: Globals,
 }
 
+/// The part of a [`Local`] that later statements can notice once all sessions have ended.
+#[derive(Debug, Clone)]
+pub struct LocalCopy {
+    ids: IdBlocks,
+    globals: Globals,
+}
+
 impl Local {
     pub fn new(slot: Slot) -> Local {
         let (queues, plans, held) = (RowLockTable::default(), Plans::default(), Held::default());
@@ -81,6 +88,15 @@ impl Local {
         if self.cached_bytes > self.held.budget().part(CACHED_PARTS) {
             (self.plans, self.programs, self.cached_bytes) = Default::default();
         }
+    }
+
+    pub fn copy(&self) -> LocalCopy {
+        LocalCopy { ids: self.ids.clone(), globals: self.globals.clone() }
+    }
+
+    /// Goes on with the ids and the global variables of another node.
+    pub fn adopt(&mut self, copy: LocalCopy) {
+        (self.ids, self.globals) = (copy.ids, copy.globals);
     }
 
     pub fn slot(&self) -> Slot {

@@ -21,6 +21,7 @@ mod lease;
 pub(crate) mod memory;
 pub(crate) mod mode;
 pub(crate) mod named;
+mod observed;
 pub(crate) mod sending;
 pub(crate) mod settings;
 pub(crate) mod state;
@@ -44,6 +45,7 @@ use crate::session::vars::Vars;
 use job::Plan;
 pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
+use plait_store::txn::Access;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, Verdict, catalogue};
 use std::time::Duration;
@@ -141,6 +143,9 @@ pub struct Session {
     pub(crate) log: StatementLog,
     /// True if a transaction has ended, and its locks are not released yet. The next one may be open already.
     pub(crate) has_ended: bool,
+    /// The error of a transaction that [`Session::abort`] has ended, until the client gets it.
+    pub(crate) aborted: Option<Error>,
+    accesses: Vec<Access>,
     pub(crate) job: Option<Job>,
     pub(crate) vars: Vars,
     /// The memory of the transaction and of the temporary tables when it was last checked.
@@ -166,6 +171,8 @@ impl Session {
             txn_start: TransactionStart::Settled,
             log: StatementLog::default(),
             has_ended: false,
+            aborted: None,
+            accesses: Vec::new(),
             job: None,
             vars: Vars::new(slot),
             admitted: [0; 2],
@@ -542,6 +549,14 @@ impl Session {
         if let Some(lost) = self.vars.locks.lost(store) {
             return Flow::Fail(lost);
         }
+        if let Some(error) = self.aborted.take()
+            && self.txn.take().is_some()
+            && !matches!(action, Action::Attach(_))
+        {
+            return Flow::Fail(error);
+        }
+
+        self.note_action(&action);
         if matches!(action, Action::Rollback | Action::Create(_) | Action::Alter(_) | Action::Drop(_)) {
             self.vars.reset_next_transaction();
         }

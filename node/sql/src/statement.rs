@@ -203,7 +203,7 @@ pub(crate) fn start(parsed: Arc<Parsed>, vars: &mut Vars, ctx: &Context<'_>) -> 
     }
     Ok(match alone {
         Some((_, Asks::Gathered(Some(ask)))) => {
-            Action::Aside(Work::Named(Box::new(Named::new(ask, Asking(parsed)))))
+            Action::Aside(Work::Named(Box::new(Named::new(ask, Asking(parsed), vars, ctx))))
         }
         Some((compiled, _)) => Action::Answer(at_once(parsed, compiled, vars, ctx)?),
         None if matches!(parsed.syntax.what, What::Call(..)) && vars.locals.program.is_none() => {

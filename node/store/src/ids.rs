@@ -35,7 +35,7 @@ const PART_OF_LEFT: i64 = 64;
 const ROOM: i64 = 1 << 16;
 
 /// Blocks of ids that this node holds. They are not replicated, and a restart loses them.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct IdBlocks {
     slot: Slot,
     is_dense: bool,
@@ -44,7 +44,7 @@ pub struct IdBlocks {
     tables: BTreeMap<TableId, Blocks>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 struct Blocks {
     /// Next and last id of each block.
     left: VecDeque<(i64, i64)>,

@@ -13,6 +13,7 @@
 
 mod add;
 mod alter;
+mod applier;
 mod apply;
 pub mod catalogue;
 mod certify;
@@ -20,6 +21,7 @@ pub mod check;
 mod collation;
 mod collect;
 pub mod conflicts;
+mod copy;
 mod counters;
 mod definition;
 mod derived;
@@ -56,6 +58,7 @@ pub mod zoo;
 
 pub use add::may_add;
 pub use alter::{AlterRules, changed_columns};
+pub use applier::ApplierLock;
 pub use apply::PRIMARY;
 pub use collation::{Charset, Collation, Starts};
 pub use conflicts::LockMode;

@@ -71,6 +71,13 @@ pub(crate) struct Memory {
     refused_with: AtomicU64,
 }
 
+impl Memory {
+    /// The same account, without its last refusal.
+    pub fn copy(&self) -> Memory {
+        Memory { refused_with: AtomicU64::new(0), ..*self }
+    }
+}
+
 /// Cost of an index entry of this length.
 pub(crate) const fn entry_bytes(length: usize) -> u64 {
     (length + length / 4) as u64

@@ -194,6 +194,17 @@ pub fn lock_of_table(table: &str) -> String {
     format!("{OF_TABLE}{shown} {:016x}", row::hash(table.as_bytes()))
 }
 
+/// The name under which a table is locked on one node only. No table has it, so the log lets all writes pass.
+pub fn table_on_node(table: &str, slot: Slot) -> String {
+    format!("\0{slot} {table}")
+}
+
+/// The name of a lock of `GET_LOCK` that holds on one node only.
+pub fn lock_on_node(name: &str, slot: Slot) -> String {
+    let shown: String = name.chars().take(SHOWN_CHARS_MAX).collect();
+    format!("ON {slot} {shown} {:016x}", row::hash(name.as_bytes()))
+}
+
 pub fn key_of(name: &str) -> Vec<u8> {
     key::encode(&[Value::Text(name.to_owned())])
 }
@@ -207,10 +218,18 @@ impl Txn {
 
     /// Makes the commit, which inserts the row of a table's lock, take that lock. No conflicting one may come between.
     /// The node waits for its own transactions that have locks in the table, and the log refuses those of other nodes.
-    pub fn lock_table(&mut self, store: &Store, locks: &Arc<TableInfo>, table: &TableInfo, mode: LockMode) {
-        for keys in keys_against(table.name(), mode) {
+    /// `name` is the one under which the table is locked.
+    pub fn lock_table(
+        &mut self,
+        store: &Store,
+        locks: &Arc<TableInfo>,
+        table: TableId,
+        name: &str,
+        mode: LockMode,
+    ) {
+        for keys in keys_against(name, mode) {
             self.certify_unchanged(locks, &keys, store.applied());
         }
-        self.request_table(table.id, mode);
+        self.request_table(table, mode);
     }
 }

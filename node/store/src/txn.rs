@@ -18,6 +18,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+mod accesses;
 mod certified;
 mod encode;
 mod extend;
@@ -29,15 +30,18 @@ mod locking;
 pub mod locks;
 mod places;
 mod queued;
+mod resumed;
 mod savepoint;
 mod scan;
 mod write;
 
+pub use accesses::{Access, AccessKind};
 use extend::UnlockedReads;
 use held::{HeldLocks, LockedKeys};
 pub use locking::Matcher;
-use locks::{LockPurpose, LockRequest, Locking, Undone};
+use locks::{KeyRange, LockPurpose, LockRequest, Locking, Undone};
 pub use queued::QueuedRow;
+pub use resumed::WaitPoint;
 pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
 
@@ -81,6 +85,9 @@ pub struct Txn {
     /// The purpose that new requests get.
     purpose: Option<LockPurpose>,
     held: HeldLocks,
+    /// `None` unless the caller has asked for this list.
+    accesses: Option<Vec<Access>>,
+    wait_points: Vec<WaitPoint>,
     /// True once it has locked a row exclusively that met a statement's conditions: now, and at the start of the statement.
     is_firm: bool,
     is_firm_at_mark: bool,
@@ -181,6 +188,8 @@ impl Txn {
             requests: Vec::new(),
             purpose: Some(LockPurpose::Write),
             held: HeldLocks::default(),
+            accesses: None,
+            wait_points: Vec::new(),
             is_firm: false,
             is_firm_at_mark: false,
             was_firm: false,
@@ -501,6 +510,7 @@ impl Txn {
         locking: Locking,
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
         let locking = self.locking(locking);
+        self.access((info.id, None), locking.mode().map(|_| LockMode::Gap), || KeyRange::between(key, key));
         let is_own = self.has_inserted((info.id, None), key);
         let own = |txn: &'s Txn| txn.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed);
 

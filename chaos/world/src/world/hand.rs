@@ -8,8 +8,9 @@ use crate::invariant::{Judge, Violation};
 use crate::plan::{Fault, FaultKind, Plan};
 use plait_base::reach::{self, Reach, Way};
 use plait_base::{Bytes, Digest, Outcome, Slot};
-use plait_replica::{CacheMode, Config, Input, Output, Reads, Replica, Request, SessionId, Ticket};
+use plait_replica::{CacheMode, Config, Input, Output, Reads, Replica, Request, SessionId, SqlImage, Ticket};
 use std::ops::Deref;
+use std::sync::Arc;
 
 /// The number of the client in a person's tickets. No workload has that many clients.
 const PERSON: usize = 0xffe;
@@ -56,6 +57,8 @@ pub struct Hand {
     /// The driver takes these out after each step.
     pub notes: Vec<Note>,
     pub settings: Settings,
+    /// For each node, the SQL state with which the log begins. Empty for a cluster that begins without data.
+    pub images: Arc<[SqlImage]>,
     /// How far each node's log reached when its process ended.
     pub(super) reaches: [Option<Reach>; 3],
 }

@@ -87,11 +87,15 @@ impl World {
         self.judge.silences.runs(slot, self.now_ns, &self.limits);
         let host = &self.hosts[slot.at()];
         let boot = Boot { now, disk: &host.disk, kv: &host.kv, contents: host.contents.reader() };
-        let opened = catch_unwind(AssertUnwindSafe(|| Replica::open(config, boot)));
+        let image = self.hand.as_ref().and_then(|hand| hand.images.get(slot.at()));
+        let opened = catch_unwind(AssertUnwindSafe(|| Replica::open_on(config, boot, image)));
         match opened {
             Err(_) => self.panicked(slot, "while it started"),
             Ok(Err(why)) => self.cannot_open(slot, why),
             Ok(Ok(mut machine)) => {
+                if let Some(image) = image.filter(|_| life == 1) {
+                    machine.adopt_ids(image);
+                }
                 if let Some(bytes) = self.hand.as_ref().and_then(|hand| hand.settings.cache_bytes_max) {
                     machine.cache_server().config.give_memory_bound(bytes);
                 }

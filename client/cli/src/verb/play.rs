@@ -4,6 +4,7 @@ use crate::say::print_line;
 pub use plait_console::playground::Host;
 use plait_console::playground::OpenedFile;
 use plait_control::fail::{Fail, Res};
+use plait_control::like::Like;
 use plait_control::ports::local;
 use std::process::ExitCode;
 use tokio::net::TcpListener;
@@ -16,6 +17,9 @@ const USUAL_PORT: u16 = 13299;
 pub struct Args {
     /// A scenario to step through, such as a finding of `plait test --explore`
     pub file: Option<String>,
+    /// Play it by this server's rules: innodb (one MySQL or MariaDB), galera or plait [default: as the file says, or plait]
+    #[arg(long, value_name = "SERVER", requires = "file")]
+    pub like: Option<Like>,
     /// Port on 127.0.0.1 [default: 13299, or any free one if that is taken]
     #[arg(long)]
     pub port: Option<u16>,
@@ -27,8 +31,11 @@ pub struct Args {
 impl Args {
     /// The arguments for `plait-chaos`.
     pub fn words(&self) -> Vec<String> {
-        let options =
-            [self.port.map(|port| format!("--port={port}")), self.no_open.then(|| "--no-open".to_owned())];
+        let options = [
+            self.like.map(|like| format!("--like={like}")),
+            self.port.map(|port| format!("--port={port}")),
+            self.no_open.then(|| "--no-open".to_owned()),
+        ];
         let file = self.file.iter().flat_map(|file| ["--".to_owned(), file.clone()]);
         ["play".to_owned()].into_iter().chain(options.into_iter().flatten()).chain(file).collect()
     }
@@ -43,7 +50,7 @@ async fn listen(port: Option<u16>) -> std::io::Result<(u16, TcpListener)> {
 }
 
 /// `read` turns the file of a scenario into a run of the playground.
-pub fn serve<H: Host>(args: &Args, json: bool, read: fn(&str) -> Res<String>) -> ExitCode {
+pub fn serve<H: Host>(args: &Args, json: bool, read: impl Fn(&str) -> Res<String>) -> ExitCode {
     let unfit = |e: std::io::Error| {
         Fail::unfit("the playground can't be served", e.to_string()).next("choose another --port")
     };

@@ -2,6 +2,7 @@
 
 use crate::cli::RealArgs;
 use plait_control::faults::span;
+use plait_control::like::Like;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -13,19 +14,25 @@ pub struct Args {
     /// Scenarios, or folders with *.plait files
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<String>,
+    /// Follow only this server's rules: innodb (one MySQL or MariaDB), galera or plait [default: show all three; plait decides the exit code]
+    #[arg(long, value_name = "SERVER")]
+    pub like: Option<Like>,
+    /// Fail if a session gets one of these errors, as in deadlock,1062; `error` is any
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub forbid: Vec<String>,
     /// Write the actual answers into the files
     #[arg(long)]
     pub update: bool,
     /// Also write the results in JUnit's XML
     #[arg(long, value_name = "FILE")]
     pub junit: Option<String>,
-    /// Set a key of the nodes' configuration, as in galera_compat=on
+    /// Set a key of the nodes' configuration, as in sql.transaction_isolation=READ-COMMITTED
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
     /// Plant this bug in the simulated nodes (see `plait chaos list`)
     #[arg(long, value_name = "NAME", conflicts_with_all = ["live", "real"])]
     pub bug: Option<String>,
-    /// Run each scenario on a private cluster of real processes, and not in the simulator
+    /// Run each scenario on private, real servers, and not in the simulator
     #[arg(long)]
     live: bool,
     #[command(flatten)]
@@ -33,7 +40,7 @@ pub struct Args {
     /// Try the sessions in many orders, on all nodes, and with a fault at each step
     #[arg(long, help_heading = EXPLORING, conflicts_with_all = ["update", "live", "real"])]
     pub explore: bool,
-    /// Only these of kill, cut, pause and power-off, as in kill,cut; or none
+    /// Only these of kill, cut, pause, power-off, expire and (on galera) slow, as in kill,cut; or none
     #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "LIST")]
     pub faults: Option<String>,
     /// Most switches away from a session that could go on [default: 4, or 2 with a fault; half of that for three sessions]
@@ -72,6 +79,7 @@ impl Args {
             ("full", self.full),
         ];
         let options = [
+            ("like", self.like.map(|like| like.to_string())),
             ("junit", self.junit.clone()),
             ("bug", self.bug.clone()),
             ("faults", self.faults.clone()),
@@ -84,6 +92,7 @@ impl Args {
         let mut words = vec!["test".to_owned()];
         words.extend(flags.iter().filter(|(_, is_given)| *is_given).map(|(name, _)| format!("--{name}")));
         words.extend(options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))));
+        words.extend(self.forbid.iter().map(|error| format!("--forbid={error}")));
         words.extend(self.settings().iter().map(|setting| format!("--set={setting}")));
         words.push("--".to_owned());
         words.extend(self.files.iter().cloned());

@@ -20,6 +20,6 @@ pub mod version;
 pub use plait_proto::meter;
 pub use plait_real as real;
 pub use plait_supervisor::{
-    aim, attached, backups, clients, context, distribution, events, fail, faults, home, http, operation,
-    ports, process, programs, slot, supervise, tail, text,
+    aim, attached, backups, clients, context, distribution, events, fail, faults, home, http, like,
+    operation, ports, process, programs, slot, supervise, tail, text,
 };

@@ -10,7 +10,7 @@ use crate::keeper::{self, Keeper, text_of};
 use crate::{choice, network, tools};
 use joining::Joining;
 use plait_supervisor::fail::{Fail, Res};
-use plait_supervisor::home::{self, Lock};
+use plait_supervisor::home::{self, Lock, Place};
 use plait_supervisor::slot::Slot;
 use plait_supervisor::task::spawn_local;
 use position::{Copy, RECOVERED};
@@ -33,7 +33,7 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
         config::Server { slot: *slot, port, dir, provider: &tools::find(tools::PROVIDER)?, settings };
     home::replace(&dir.join("my.cnf"), &server.file(&choice::users_file(place, "my.cnf")?))?;
     let secret = secret(&keeper).await?;
-    let program = decide_alone(&keeper).await.and_then(|_alone| server_program(&keeper))?;
+    let program = decide_alone(&keeper).await.and_then(|_alone| server_program(place))?;
     let watch = Rc::new(Watch::new(keeper.clone(), secret.clone()));
     let asked = watch.clone();
     keeper::report(ports.pop().expect("a port for the health"), move |_| {
@@ -81,9 +81,9 @@ async fn secret(keeper: &Keeper) -> Res<String> {
 }
 
 /// The server's program. The system's own is copied, because Ubuntu's AppArmor profile for its path would keep it out of
-/// the cluster's directory. The caller must hold the lock of [`decide_alone`].
-fn server_program(keeper: &Keeper) -> Res<PathBuf> {
-    let (own, copy) = (tools::find("mariadbd")?, keeper.place.real().join("mariadbd"));
+/// the cluster's directory. A keeper must hold the lock of [`decide_alone`].
+pub(crate) fn server_program(place: &Place) -> Res<PathBuf> {
+    let (own, copy) = (tools::find("mariadbd")?, place.real().join("mariadbd"));
     let stamp = |path: &Path| path.metadata().and_then(|it| Ok((it.len(), it.modified()?)));
     if own != Path::new(CONFINED) {
         return Ok(own);

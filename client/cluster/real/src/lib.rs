@@ -21,6 +21,7 @@ pub mod plan;
 mod production;
 mod redis;
 mod settings;
+pub mod single;
 pub mod sql;
 mod tools;
 pub mod transfer;

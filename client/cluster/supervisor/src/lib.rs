@@ -25,6 +25,6 @@ pub mod supervise;
 pub mod tail;
 pub mod task;
 
-pub use plait_words::{fail, slot, text};
+pub use plait_words::{fail, like, slot, text};
 
 pub use plait_aim as aim;

@@ -4,6 +4,7 @@ pub mod answer;
 pub mod fail;
 pub mod fault;
 pub mod faults;
+pub mod like;
 pub mod notice;
 pub mod slot;
 pub mod text;

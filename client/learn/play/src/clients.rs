@@ -105,6 +105,11 @@ impl Connection {
         stage.world.life(self.slot) == Some(self.life) && stage.sessions.contains(&self.session)
     }
 
+    /// Its SQL session inside the node.
+    pub fn session<'a>(&self, stage: &'a Stage) -> Option<&'a plait_sql::Session> {
+        stage.world.node(self.slot).filter(|_| self.is_open(stage))?.session(self.session)
+    }
+
     pub fn close(&self, hand: &Hand) {
         let mut stage = hand.stage();
         if self.is_open(&stage) {

@@ -194,7 +194,7 @@ fn cluster(stage: &Stage) -> Value {
         .chain(faults::planned(stage).map(|(_, id, text)| (id, text)))
         .map(|(id, text)| json!({ "id": id, "text": text }));
     json!({
-        "level": level, "sentence": sentence, "mode": nodes::mode(stage.world.settings()), "nodes": Slot::ALL.map(|slot| node(stage, slot)),
+        "level": level, "sentence": sentence, "mode": stage.walkthrough.mode().unwrap_or(nodes::mode(stage.world.settings())), "nodes": Slot::ALL.map(|slot| node(stage, slot)),
         "links": Slot::ALL.into_iter().flat_map(|from| from.others().map(move |to| link(stage, from, to))).collect::<Value>(),
         "faults": faults.collect::<Value>(), "is_single": stage.world.plan().single,
     })

@@ -153,7 +153,7 @@ impl Setup {
 
         let plan = match plan {
             Some(plan) => plan,
-            None if let Some(files) = &self.scenario => files.parse()?.1.plan,
+            None if let Some(files) = &self.scenario => files.parse()?.1.rules.plan,
             None => self.own_plan(),
         };
         Ok(Plan { play: Some(json!({})), ..plan })

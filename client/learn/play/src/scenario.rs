@@ -2,27 +2,30 @@
 
 mod cluster;
 mod driver;
+mod image;
 mod link;
+mod rules;
 
 pub use driver::{Draws, Simulated};
-pub use plait_sql::Drawn;
+pub use link::Footprint;
+pub use plait_sql::{Access, AccessKind, Drawn};
+pub use rules::RARE_PATHS;
 
 use crate::game::{Game, Stop};
-use crate::nodes;
 use crate::run::{Run, Setup};
-use plait_scenario::{Data, Event, Runner, Scenario};
+use crate::stage::Hand;
+use image::Image;
+use plait_scenario::{Data, Event, Like, Runner, Scenario};
 use plait_words::fail::{Fail, Res};
 use plait_world::plan::{DiskPlan, NetPlan, Plan};
-use plait_world::world::hand::Settings;
 use plait_world::world::{Options, World};
 use plait_world::zoo::{self, Bug};
+use rules::Rules;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
-
-/// The setting whose value is the seed of the pauses, waits and reruns that the simulator forces.
-pub const RARE_PATHS: &str = "simulator.rare_paths";
 
 /// The playground's plan, with the speeds of a data centre.
 fn plan() -> Plan {
@@ -66,52 +69,42 @@ impl Drop for Recorder {
 /// Makes a new cluster for each run.
 #[derive(Clone)]
 pub struct Simulator {
-    pub(crate) plan: Plan,
-    pub(crate) settings: Settings,
+    pub(crate) rules: Rules,
     options: Options,
+    image: Option<Arc<Image>>,
+    /// The nodes' wall clocks are ahead by this much.
+    shift_us: i64,
 }
 
 impl Simulator {
     /// `overrides` are settings that come after the scenario's own. The caller plants the bug in this process.
     pub fn new(scenario: &Scenario, overrides: &[String], bug: Option<Bug>) -> Res<Simulator> {
-        let plan = plan();
-        let settings = nodes::first_settings(&plan, None)?;
-        let options = Options { bug: zoo::world_bug(bug), ..Options::default() };
-        let mut simulator = Simulator { plan, settings, options };
-
+        let mut rules = Rules::new(scenario.like.unwrap_or(Like::Plait), plan())?;
         for (place, text) in &scenario.settings {
-            simulator.set(text).map_err(|fail| place.locate(fail))?;
+            rules.set(text).map_err(|fail| place.locate(fail))?;
         }
         for text in overrides {
-            simulator.set(text)?;
+            rules.set(text)?;
         }
-        Ok(simulator)
-    }
 
-    fn set(&mut self, text: &str) -> Res<()> {
-        let refuse = |why: String| Fail::usage(format!("the simulator can't set {text}"), why);
-        let Some((RARE_PATHS, seed)) = text.split_once('=').map(|(key, value)| (key.trim(), value.trim()))
-        else {
-            self.settings = nodes::set(self.settings, text)
-                .map_err(|fail| refuse(fail.why).next("for other settings: --live"))?;
-            return Ok(());
-        };
-
-        let seed = seed
-            .parse()
-            .map_err(|_| refuse("a seed is a whole number".into()).next(format!("{RARE_PATHS}=1")))?;
-        self.plan.limits.forced.clear();
-        self.plan.force_hidden_paths(seed);
-        Ok(())
+        let options = Options { bug: zoo::world_bug(bug), ..Options::default() };
+        Ok(Simulator { rules, options, image: None, shift_us: 0 })
     }
 
     pub fn without_rare_paths(mut self) -> Simulator {
-        self.plan.limits.forced.clear();
+        self.rules.plan.limits.forced.clear();
         self
     }
 
-    pub fn has_galeras_rules(&self) -> bool {
-        self.settings.galera_compat
+    pub(crate) fn configure(&self, world: &mut World) {
+        world.hand().settings = self.rules.settings;
+        world.hand().images = self.image.as_ref().map(|image| image.nodes.clone()).unwrap_or_default();
+    }
+
+    /// Makes the task that waits until the cluster serves.
+    pub(crate) fn starter(&self, draws: Draws) -> impl AsyncFnOnce(Hand) -> Runner<Simulated> + use<> {
+        let (like, globals, image) = (self.rules.like, self.rules.globals.clone(), self.image.clone());
+        async move |hand| Runner::new(Simulated::start(hand, draws, like, globals, image).await)
     }
 
     /// Lets `work` drive a cluster whose sessions get these draws. Its result is `None` after a violation.
@@ -123,14 +116,18 @@ impl Simulator {
         let result = Rc::new(Cell::new(None));
         let recording = Rc::new(RefCell::new(Recording::default()));
 
-        let mut world = World::new(self.plan.clone(), self.options);
-        world.hand().settings = self.settings;
+        let mut plan = self.rules.plan.clone();
+        plan.clocks.iter_mut().for_each(|clock| clock.wall_us += self.shift_us);
+        let mut world = World::new(plan, self.options);
+        self.configure(&mut world);
+
+        let start = self.starter(draws);
         let task = {
             let result = result.clone();
             let recording = recording.clone();
-            async move |hand: crate::stage::Hand| {
+            async move |hand: Hand| {
                 hand.stage().is_watched = false;
-                let runner = Runner::new(Simulated::start(hand, draws).await);
+                let runner = start(hand).await;
                 result.set(Some(work(&mut Recorder { runner, recording }.runner).await));
             }
         };

@@ -6,7 +6,7 @@ use crate::game::Game;
 use crate::run::{Run, Setup};
 use crate::scenario::{Draws, Simulated, Simulator};
 use crate::stage::Hand;
-use plait_scenario::{Answer, Event, OnMismatch, Runner, Scenario};
+use plait_scenario::{Answer, Event, Like, Mismatch, OnMismatch, Runner, Scenario};
 use plait_words::fail::{Fail, Res};
 use plait_world::world::World;
 use serde::{Deserialize, Serialize};
@@ -27,6 +27,9 @@ pub struct ScenarioFiles {
     /// The scripts that `SOURCE` names. Those from a browser's file dialog lack their folders.
     #[serde(default)]
     sources: BTreeMap<String, String>,
+    /// It overrides the file's own `--like`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    like: Option<Like>,
 }
 
 fn file_name(path: &str) -> &str {
@@ -43,7 +46,8 @@ impl ScenarioFiles {
             })
         };
 
-        let scenario = Scenario::parse(&self.name, &self.text, &read)?;
+        let mut scenario = Scenario::parse(&self.name, &self.text, &read)?;
+        scenario.like = self.like.or(scenario.like);
         let simulator = Simulator::new(&scenario, &[], None)?;
         Ok((scenario, simulator))
     }
@@ -55,6 +59,7 @@ pub fn run_of_scenario(scenario: Scenario) -> Res<String> {
         name: file_name(&scenario.name).to_owned(),
         text: scenario.text.clone(),
         sources: scenario.sources.clone(),
+        like: scenario.like,
     };
     let setup = Setup { scenario: Some(files), ..Setup::default() };
     let run = json!(Run { setup, actions: Vec::new() }).to_string();
@@ -63,6 +68,9 @@ pub fn run_of_scenario(scenario: Scenario) -> Res<String> {
             .next("keep only the tables and rows that the sessions need")
     })?;
 
+    if scenario.like == Some(Like::Innodb) {
+        scenario.need_one_server()?;
+    }
     let simulator = Simulator::new(&scenario, &[], None)?;
     simulator.run(Draws::default(), async move |runner| runner.set_up(&scenario).await)?;
     Ok(run)
@@ -84,12 +92,29 @@ struct ShownMismatch {
     actual: String,
 }
 
+impl ShownMismatch {
+    fn of(mismatch: Mismatch) -> ShownMismatch {
+        let Mismatch { place, what, expected, actual, .. } = mismatch;
+        ShownMismatch { line: place.line, what, expected: clipped(expected), actual: clipped(actual) }
+    }
+}
+
+/// A session, with the numbers of the lines that belong to its steps.
+#[derive(Serialize)]
+struct ShownSession {
+    name: String,
+    lines: Vec<usize>,
+}
+
 /// The progress of a scenario, as the page reads it.
 #[derive(Default, Serialize)]
 pub struct Walkthrough {
     /// The line that is under way. `None` during the set-up and after the end.
     pub line: Option<usize>,
     pub has_ended: bool,
+    like: Option<Like>,
+    sessions: Vec<ShownSession>,
+    notes: Vec<String>,
     answers: Vec<ShownAnswer>,
     mismatch: Option<ShownMismatch>,
     failure: Option<Fail>,
@@ -107,6 +132,11 @@ fn clipped(text: String) -> String {
 }
 
 impl Walkthrough {
+    /// The rules that take the place of Plait's own, for the page's header.
+    pub fn mode(&self) -> Option<&'static str> {
+        self.like.filter(|like| *like != Like::Plait).map(Like::description)
+    }
+
     fn catch_up(&mut self, history: &[Event]) {
         for event in &history[self.events_seen..] {
             self.add(event);
@@ -116,25 +146,18 @@ impl Walkthrough {
 
     fn add(&mut self, event: &Event) {
         let mismatch = event.mismatch();
-        if let Event::Step { step, answer, .. }
-        | Event::LateAnswer { step, answer, .. }
-        | Event::Check { step, answer, .. } = event
+        if let Event::Step { step, .. } | Event::LateAnswer { step, .. } | Event::Check { step, .. } = event
             && !step.is_quit()
         {
             self.answers.push(ShownAnswer {
                 line: step.place.line + step.text.matches('\n').count(),
-                text: clipped(answer.explained()),
+                text: clipped(event.shown(&Answer::to_string).unwrap_or_default()),
                 is_wrong: mismatch.is_some(),
             });
         }
 
         if self.mismatch.is_none() {
-            self.mismatch = mismatch.map(|it| ShownMismatch {
-                line: it.place.line,
-                what: it.what,
-                expected: clipped(it.expected),
-                actual: clipped(it.actual),
-            });
+            self.mismatch = mismatch.map(ShownMismatch::of);
         }
     }
 }
@@ -143,28 +166,40 @@ fn walkthrough(hand: &Hand) -> RefMut<'_, Walkthrough> {
     RefMut::map(hand.stage(), |stage| &mut stage.walkthrough)
 }
 
-async fn play(hand: &Hand, scenario: &Scenario) {
+async fn play(hand: &Hand, scenario: &Scenario, start: impl AsyncFnOnce(Hand) -> Runner<Simulated>) {
+    let sessions = scenario.lines_by_session().into_iter().map(|(name, lines)| ShownSession { name, lines });
+    *walkthrough(hand) = Walkthrough {
+        like: scenario.like,
+        sessions: sessions.collect(),
+        notes: scenario.notes.clone(),
+        ..Walkthrough::default()
+    };
+
     let progress = |line: usize, history: &[Event]| {
         hand.stage().is_ready = true;
         walkthrough(hand).line = Some(line);
         walkthrough(hand).catch_up(history);
     };
-    let mut runner = Runner::new(Simulated::start(hand.clone(), Draws::default()).await);
+    let mut runner = start(hand.clone()).await;
     let result = runner.run(scenario, OnMismatch::Stop, &progress).await;
 
     let mut shown = walkthrough(hand);
     shown.catch_up(&runner.history);
+    shown.mismatch = scenario.mismatch(&runner.history).map(ShownMismatch::of);
     shown.line = None;
     shown.has_ended = true;
     shown.failure = result.err();
     shown.data = runner.data.map(|data| {
-        data.into_iter().map(|(name, it)| (name, clipped(Answer::rows(it.rows).to_string()))).collect()
+        data.into_iter()
+            .map(|(name, it)| (name, clipped(Answer::rows(it.rows.clone()).to_string())))
+            .collect()
     });
 }
 
 /// A game that is ready when the scenario's first step begins.
 pub fn game(mut world: World, run: Run, files: &ScenarioFiles) -> Res<Game> {
     let (scenario, simulator) = files.parse()?;
-    world.hand().settings = simulator.settings;
-    Ok(Game::beginning_with(world, run, None, async move |hand| play(&hand, &scenario).await))
+    simulator.configure(&mut world);
+    let start = simulator.starter(Draws::default());
+    Ok(Game::beginning_with(world, run, None, async move |hand| play(&hand, &scenario, start).await))
 }

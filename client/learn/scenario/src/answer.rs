@@ -83,6 +83,21 @@ impl Answer {
         matches!(self, Answer::Rows { .. } | Answer::Done(_))
     }
 
+    /// The message of a refusal, without the words that MySQL has for each error with this number.
+    pub fn cause(&self) -> Option<&str> {
+        let Answer::Refused { message, .. } = self else { return None };
+        let detail =
+            message.split_once("; try restarting transaction (").and_then(|(_, rest)| rest.strip_suffix(')'));
+        Some(detail.unwrap_or(message))
+    }
+
+    /// True for a cycle of waits. A conflict between Plait's nodes has the same number, but another text. Galera has one text for both.
+    pub fn is_deadlock(&self) -> bool {
+        let is_cycle =
+            |cause: &str| cause.contains(" waits ") || cause.ends_with("try restarting transaction");
+        matches!(self, Answer::Refused { code, .. } if code == "1213") && self.cause().is_some_and(is_cycle)
+    }
+
     /// Joins a success with the next result of the same step.
     pub fn followed_by(self, next: Answer) -> Answer {
         match (self, next) {

@@ -1,6 +1,7 @@
 //! Turns the text of a step into requests.
 
 use crate::Service;
+use crate::variables::{Piece, Word};
 use plait_base::lexer::{Kind, Lexer};
 use plait_words::fail::{Fail, Res};
 
@@ -101,29 +102,64 @@ fn sql(text: &str) -> Res<Vec<Call>> {
     }
 }
 
+/// The characters outside quotes, comments and escapes, with their positions.
+fn unquoted(text: &str) -> impl Iterator<Item = (usize, char)> {
+    let mut closing = None;
+    let mut chars = text.char_indices();
+    let starts_word = |at: usize| at == 0 || text[..at].ends_with(|c: char| c.is_whitespace() || c == ';');
+
+    std::iter::from_fn(move || {
+        loop {
+            let (at, c) = chars.next()?;
+            match (closing, c) {
+                (None | Some('"'), '\\') => drop(chars.next()),
+                (Some(end), _) if c == end => closing = None,
+                (Some(_), _) => {}
+                (None, '\'' | '"') => closing = Some(c),
+                (None, '#') if starts_word(at) => closing = Some('\n'),
+                (None, _) => return Some((at, c)),
+            }
+        }
+    })
+}
+
 /// Splits a text at each semicolon outside quotes and comments, and each part into words, as a shell does.
 fn commands(text: &str) -> Res<Vec<Vec<String>>> {
     let mut parts = Vec::new();
     let mut start = 0;
-    let mut closing = None;
-    let mut chars = text.char_indices();
-    while let Some((at, c)) = chars.next() {
-        match (closing, c) {
-            (None | Some('"'), '\\') => drop(chars.next()),
-            (Some(end), _) if c == end => closing = None,
-            (None, '\'' | '"') => closing = Some(c),
-            (None, '#') if at == start || text[..at].ends_with(char::is_whitespace) => closing = Some('\n'),
-            (None, ';') => {
-                parts.push(&text[start..at]);
-                start = at + 1;
-            }
-            _ => {}
-        }
+    for (at, _) in unquoted(text).filter(|(_, c)| *c == ';') {
+        parts.push(&text[start..at]);
+        start = at + 1;
     }
     parts.push(&text[start..]);
 
     let commands: Option<Vec<Vec<String>>> = parts.into_iter().map(shlex::split).collect();
     Ok(commands.ok_or_else(unclosed)?.into_iter().filter(|words| !words.is_empty()).collect())
+}
+
+/// The commands of a step of the cache, with each unquoted `@name` as a variable. An `@` after a letter or a digit is text.
+pub(crate) fn with_variables(text: &str) -> Res<Vec<Vec<Word>>> {
+    // No word of the text has this mark, because it is longer than any run of that character.
+    let mark = "\u{1}".repeat(text.matches('\u{1}').count() + 1) + "\u{2}";
+    let is_of_name = |c: char| c.is_alphanumeric() || c == '_';
+
+    let mut marked = String::new();
+    let mut copied = 0;
+    for at in unquoted(text).filter(|(_, c)| *c == '@').map(|(at, _)| at) {
+        let name = text[at + 1..].split(|c| !is_of_name(c)).next().unwrap_or_default();
+        let follows_name = at > copied && text[..at].ends_with(|c| is_of_name(c) || c == '@');
+        if !name.is_empty() && !follows_name {
+            marked += &format!("{}{mark}{}{mark}", &text[copied..at], name.to_lowercase());
+            copied = at + 1 + name.len();
+        }
+    }
+    marked += &text[copied..];
+
+    let piece = |(at, text): (usize, &str)| {
+        if at % 2 == 1 { Piece::Variable(text.to_owned()) } else { Piece::Text(text.to_owned()) }
+    };
+    let word = |word: &String| word.split(&mark).enumerate().map(piece).collect();
+    Ok(commands(&marked)?.iter().map(|words| words.iter().map(word).collect()).collect())
 }
 
 fn cache(words: Vec<String>) -> Res<Call> {

@@ -7,7 +7,9 @@ use plait_words::slot::{Slot, without_roles};
 use plait_words::text::quoted;
 use std::fmt;
 
-const OTHER_WORDS: [&str; 6] = ["start", "resume", "restart", "heal", "up", "failover"];
+const OTHER_WORDS: [&str; 7] = ["start", "resume", "restart", "heal", "up", "failover", "expire"];
+const OF_ONE_SERVER: [&str; 10] =
+    ["kill", "stop", "pause", "power-off", "start", "resume", "restart", "heal", "up", "expire"];
 
 /// A moment inside a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -126,8 +128,42 @@ impl Command {
         Ok(command)
     }
 
+    /// The key of `$ expire`.
+    pub fn expired_key(&self) -> Option<&str> {
+        self.words.get(1).filter(|_| self.words[0] == "expire").map(String::as_str)
+    }
+
+    /// Its actions where there is only one server. `leader`, `n1` and `all` name that.
+    pub fn actions_on_one_server(&self) -> Res<Vec<Action>> {
+        let server = Slot::ALL[0];
+        let verb = word_of(&self.words[0]).unwrap_or(&self.words[0]);
+        let names_server = |word: &String| ["leader", "n1", "all", "site"].contains(&&**word);
+        let is_for_server = ["heal", "expire"].contains(&verb) || self.words[1..].iter().all(names_server);
+        if !OF_ONE_SERVER.contains(&verb) || !is_for_server {
+            return Err(Fail::usage(
+                format!("`{}` needs a cluster", self.words.join(" ")),
+                "innodb is one server",
+            )
+            .next("end that server with `$ kill n1`, and start it with `$ up`")
+            .next("for three nodes: --like galera"));
+        }
+
+        let mut actions = self.actions(server)?;
+        actions.retain(|action| match action {
+            Action::Start(node) | Action::Fault(Fault::PowerOff(Some(node))) => *node == server,
+            Action::Fault(Fault::Kill(target) | Fault::Stop(target) | Fault::Pause(target)) => {
+                *target == Target::Node(server)
+            }
+            _ => true,
+        });
+        Ok(actions)
+    }
+
     /// True if its meaning depends on which node leads.
     pub fn needs_leader(&self) -> bool {
+        if self.expired_key().is_some() {
+            return false;
+        }
         self.words == ["failover", "cache"]
             || self.words.iter().any(|word| without_roles(word, Slot::ALL[0]).is_some())
     }
@@ -155,6 +191,8 @@ impl Command {
                 Ok(nodes(verb, operands)?.into_iter().map(Action::Start).collect())
             }
             ("restart", operands) => Ok(nodes(verb, operands)?.into_iter().flat_map(restart).collect()),
+            ("expire", [_]) => Ok(Vec::new()),
+            ("expire", _) => Err(unreadable("it takes one key of the cache").next("$ expire hits")),
             ("up", []) => Ok(Slot::ALL.map(Action::Start).to_vec()),
             ("heal", []) => Ok(vec![Action::Heal(None)]),
             ("heal", ["--all" | "all"]) => {

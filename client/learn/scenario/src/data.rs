@@ -1,8 +1,10 @@
 //! Reads all data of the services that a scenario's sessions use, as a client would.
 
+use crate::expiry::databases;
 use crate::{Answer, Call, Driver, FileCall, Row, Runner, Scenario, Service, Step};
 use plait_words::fail::{Fail, Res};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 const SYSTEM_DATABASES: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
 /// Definitions are read only if a session has one of these words.
@@ -19,7 +21,7 @@ const DEFINITIONS: [(&str, &str, &str); 7] = [
 ];
 
 /// Each table, key, file and directory, by a name such as `table booking`.
-pub type Data = BTreeMap<String, Contents>;
+pub type Data = BTreeMap<String, Arc<Contents>>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Contents {
@@ -27,6 +29,14 @@ pub struct Contents {
     pub rows: Vec<Row>,
     /// The time that a key of the cache has left.
     pub expires_in_ms: Option<u64>,
+}
+
+/// A table that the driver knows without a request.
+pub struct KnownTable {
+    pub database: String,
+    pub name: String,
+    /// The data after the set-up, if the table has not changed since.
+    pub unchanged: Option<Arc<Data>>,
 }
 
 fn text(row: &Row, column: usize) -> String {
@@ -60,7 +70,12 @@ impl<D: Driver> Reader<'_, D> {
         self.rows(Call::Cache(words.iter().map(|word| word.to_vec()).collect())).await
     }
 
-    async fn tables(&mut self) -> Res<()> {
+    fn insert(&mut self, name: String, rows: Vec<Row>, expires_in_ms: Option<u64>) {
+        self.data.insert(name, Arc::new(Contents { rows, expires_in_ms }));
+    }
+
+    async fn list_tables(&mut self) -> Res<Vec<KnownTable>> {
+        let mut known = Vec::new();
         for database in self.rows(Call::Sql("SHOW DATABASES".to_owned())).await? {
             let database = text(&database, 0);
             if SYSTEM_DATABASES.contains(&&*database) {
@@ -69,14 +84,31 @@ impl<D: Driver> Reader<'_, D> {
 
             let tables =
                 self.rows(Call::Sql(format!("SHOW FULL TABLES FROM {}", identifier(&database)))).await?;
-            for table in tables.iter().filter(|row| text(row, 1) != "VIEW").map(|row| text(row, 0)) {
-                let query = format!("SELECT * FROM {}.{}", identifier(&database), identifier(&table));
-                let mut rows = self.rows(Call::Sql(query)).await?;
-                rows.sort();
-
-                let name = if database == "shop" { table } else { format!("{database}.{table}") };
-                self.data.insert(format!("table {name}"), Contents { rows, expires_in_ms: None });
+            for name in tables.iter().filter(|row| text(row, 1) != "VIEW").map(|row| text(row, 0)) {
+                known.push(KnownTable { database: database.clone(), name, unchanged: None });
             }
+        }
+        Ok(known)
+    }
+
+    async fn tables(&mut self) -> Res<()> {
+        let tables = match self.runner.driver.tables_since_set_up() {
+            Some(tables) => tables,
+            None => self.list_tables().await?,
+        };
+
+        for KnownTable { database, name, unchanged } in tables {
+            let label =
+                if database == "shop" { format!("table {name}") } else { format!("table {database}.{name}") };
+            if let Some(contents) = unchanged.and_then(|data| data.get(&label).cloned()) {
+                self.data.insert(label, contents);
+                continue;
+            }
+
+            let query = format!("SELECT * FROM {}.{}", identifier(&database), identifier(&name));
+            let mut rows = self.rows(Call::Sql(query)).await?;
+            rows.sort();
+            self.insert(label, rows, None);
         }
         Ok(())
     }
@@ -89,14 +121,14 @@ impl<D: Driver> Reader<'_, D> {
                 format!("SELECT {database}, {columns} FROM {table} WHERE {database} NOT IN ('{system}')");
             let mut rows = self.rows(Call::Sql(query)).await?;
             rows.sort();
-            self.data.insert(format!("table {table}"), Contents { rows, expires_in_ms: None });
+            self.insert(format!("table {table}"), rows, None);
         }
         Ok(())
     }
 
     async fn keys(&mut self) -> Res<()> {
         let keyspace = text(&self.cache(&[b"INFO", b"keyspace"]).await?[0], 0);
-        for (database, _) in keyspace.lines().filter_map(|line| line.strip_prefix("db")?.split_once(':')) {
+        for database in databases(&keyspace) {
             self.cache(&[b"SELECT", database.as_bytes()]).await?;
             let suffix = if database == "0" { String::new() } else { format!(" of database {database}") };
 
@@ -105,8 +137,7 @@ impl<D: Driver> Reader<'_, D> {
                 let left = text(&self.cache(&[b"PTTL", &key]).await?[0], 0);
                 let has_expired = left == "-2";
                 if !has_expired {
-                    let contents = Contents { rows, expires_in_ms: left.parse().ok() };
-                    self.data.insert(format!("key {}{suffix}", key.escape_ascii()), contents);
+                    self.insert(format!("key {}{suffix}", key.escape_ascii()), rows, left.parse().ok());
                 }
             }
         }
@@ -137,11 +168,11 @@ impl<D: Driver> Reader<'_, D> {
             for entry in self.rows(Call::Files(list)).await? {
                 let path = format!("{directory}{}", text(&entry, 0));
                 if path.ends_with('/') {
-                    self.data.insert(format!("directory {path}"), Contents::default());
+                    self.insert(format!("directory {path}"), Vec::new(), None);
                     directories.push(path);
                 } else {
                     let rows = self.rows(Call::Files(FileCall::Read(path.clone()))).await?;
-                    self.data.insert(format!("file {path}"), Contents { rows, expires_in_ms: None });
+                    self.insert(format!("file {path}"), rows, None);
                 }
             }
         }
@@ -149,22 +180,26 @@ impl<D: Driver> Reader<'_, D> {
     }
 }
 
+impl Scenario {
+    /// True if a session may create, alter or drop something.
+    pub fn changes_definitions(&self) -> bool {
+        self.steps()
+            .any(|step| step.service == Service::Sql && DEFINING.iter().any(|word| step.has_keyword(word)))
+    }
+}
+
 impl<D: Driver> Runner<D> {
     /// Fills [`Runner::data`].
     pub async fn read_data(&mut self, scenario: &Scenario) -> Res<()> {
         let Some(last) = scenario.steps().last() else { return Ok(()) };
-        let uses = |service| scenario.steps().any(|step| step.service == service && !step.is_quit());
+        let uses = |service| scenario.uses(service);
         self.driver.serving().await;
 
-        let step = Step { session: "check".to_owned(), placement: None, ..last.quit() };
-        let mut reader = Reader { runner: self, step, data: Data::new() };
+        let mut reader = Reader { runner: self, step: Step::of_runner(&last.place), data: Data::new() };
         if uses(Service::Sql) {
             reader.tables().await?;
         }
-        if scenario
-            .steps()
-            .any(|step| step.service == Service::Sql && DEFINING.iter().any(|word| step.has_keyword(word)))
-        {
+        if scenario.changes_definitions() {
             reader.definitions().await?;
         }
         if uses(Service::Cache) {

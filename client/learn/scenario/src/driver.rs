@@ -1,6 +1,6 @@
 //! The contract between the runner and a cluster.
 
-use crate::{Action, Answer, Call, Moment, Service};
+use crate::{Action, Answer, Call, KnownTable, Moment, Service, Variables};
 use plait_words::fail::Res;
 use plait_words::slot::Slot;
 use std::sync::Arc;
@@ -26,11 +26,19 @@ impl Patience {
 
 pub(crate) const LONGEST_SECONDS: u64 = 120;
 
-/// A fresh cluster of three nodes that all serve, with n1 as the leader, and with the empty database `shop`.
+/// A fresh cluster of three nodes that all serve, with n1 as the leader, or one server. It has the database `shop`.
 ///
 /// A driver never retries a request, and never opens a connection a second time.
 #[allow(async_fn_in_trait, reason = "a run stays on one thread")]
 pub trait Driver {
+    /// True if n1 is the only server.
+    fn is_single(&self) -> bool;
+
+    /// If the cluster has begun with the SQL state after the set-up: its present tables.
+    fn tables_since_set_up(&self) -> Option<Vec<KnownTable>> {
+        None
+    }
+
     /// Makes a connection, which is opened by its first request. One to the cache goes through `node` to the primary.
     fn connect(&mut self, session: &str, service: Service, node: Slot) -> ConnectionId;
 
@@ -50,6 +58,9 @@ pub trait Driver {
     async fn wait(&mut self, connections: &[ConnectionId], patience: Patience);
 
     fn take_answer(&mut self, connection: ConnectionId) -> Option<Answer>;
+
+    /// The user variables of an SQL connection after its last step. It has at least those that the cache needs.
+    fn variables(&self, connection: ConnectionId) -> Variables;
 
     /// True if the connection's last success has left a transaction open.
     fn is_in_transaction(&self, connection: ConnectionId) -> bool;

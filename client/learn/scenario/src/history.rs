@@ -1,22 +1,26 @@
 //! The events of a run, and their comparison with the expected answers.
 
-use crate::{Answer, Command, Expected, Place, Step};
+use crate::variables_text;
+use crate::{Answer, Command, Expected, Place, Step, Variables};
 use plait_words::slot::Slot;
 use std::sync::Arc;
 
 #[derive(Debug, Clone)]
 pub enum Event {
-    /// `is_simultaneous` is true if the step was sent together with the one before it.
+    /// `is_simultaneous` is true if the step was sent together with the one before it. `variables` are those that it has
+    /// set, or has sent to the cache.
     Step {
         step: Arc<Step>,
         node: Slot,
         answer: Answer,
+        variables: Variables,
         is_simultaneous: bool,
     },
     /// The answer to a step that has waited.
     LateAnswer {
         step: Arc<Step>,
         answer: Answer,
+        variables: Variables,
         expected: Expected,
     },
     /// The file expects a late answer of a session that does not wait.
@@ -77,13 +81,41 @@ impl Event {
         }
     }
 
+    /// A session's step with its answer, which may be that it waits.
+    pub fn answered(&self) -> Option<(&Arc<Step>, &Answer)> {
+        match self {
+            Event::Step { step, answer, .. } | Event::LateAnswer { step, answer, .. } => Some((step, answer)),
+            _ => None,
+        }
+    }
+
+    /// The answer for a reader: with the values of its variables, and with the cause of an error. `answer_text` writes the
+    /// answer itself. `None` if there is nothing to say.
+    pub fn shown(&self, answer_text: &dyn Fn(&Answer) -> String) -> Option<String> {
+        let (step, answer, variables) = match self {
+            Event::Step { step, answer, variables, .. }
+            | Event::LateAnswer { step, answer, variables, .. } => (step, answer, variables_text(variables)),
+            Event::Check { step, answer, .. } => (step, answer, String::new()),
+            _ => return None,
+        };
+
+        // The count of SELECT … INTO looks like its value.
+        let is_only_count = matches!(answer, Answer::Done(_)) && !step.writes();
+        Some(match answer.cause() {
+            Some(cause) => format!("{answer}: {cause}"),
+            None if variables.is_empty() => answer_text(answer),
+            None if is_only_count => variables,
+            None => format!("{}; {variables}", answer_text(answer)),
+        })
+    }
+
     pub fn mismatch(&self) -> Option<Mismatch> {
         match self {
             Event::Step { step, node, answer, .. } if !step.expected.allows(answer) => {
                 let what = format!("{} got an unexpected answer from {node}", step.session);
                 Some(mismatch(what, step, &step.expected, "ok", answer))
             }
-            Event::LateAnswer { step, answer, expected } if !expected.allows(answer) => {
+            Event::LateAnswer { step, answer, expected, .. } if !expected.allows(answer) => {
                 let what = format!(
                     "{} waited until line {}, and got an unexpected answer",
                     step.session,
@@ -120,7 +152,10 @@ impl Event {
 impl Step {
     /// False for an answer that says nothing, such as that to a BEGIN.
     pub fn is_worth_showing(&self, answer: &Answer) -> bool {
-        let writes = |words: &Vec<String>| ["INSERT", "UPDATE", "DELETE"].contains(&&*words[0]);
-        *answer != Answer::Done(0) || self.keywords().iter().any(writes)
+        *answer != Answer::Done(0) || self.writes()
+    }
+
+    fn writes(&self) -> bool {
+        self.keywords().iter().any(|words| ["INSERT", "UPDATE", "DELETE"].contains(&&*words[0]))
     }
 }

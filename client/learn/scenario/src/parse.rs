@@ -5,12 +5,14 @@
 use crate::expected::is_end;
 use crate::scenario::{service_named, usual_service};
 use crate::sources::Sources;
+use crate::variables::Passing;
 use crate::{
-    Answer, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, command, pitfalls,
+    Answer, Command, Expected, Forbidden, Item, Place, Placement, Scenario, Service, Step, call, command,
+    pitfalls,
 };
 use plait_wire::mysql::split::Splitter;
 use plait_words::fail::{Fail, Res};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Largest size of a scenario, and of each file that it names.
@@ -89,6 +91,8 @@ struct Parser<'a> {
     read: &'a dyn Fn(&str) -> Res<String>,
     scenario: Scenario,
     sessions: BTreeSet<String>,
+    /// The variables that each session has named so far.
+    variables: BTreeMap<String, BTreeSet<String>>,
     /// The fault that comes inside the next step.
     fault: Option<Command>,
 }
@@ -162,7 +166,46 @@ impl<'a> Parser<'a> {
 
         let expected = self.answer_lines(Expected::after(self.at))?;
         let calls = call::parse(service, &text).map_err(|fail| place.locate(fail))?.into();
-        Ok(Step { place: place.clone(), session, service, placement, text, calls, expected })
+        let mut step =
+            Step { place: place.clone(), session, service, placement, text, calls, passing: None, expected };
+        step.passing = self.passing(&step).map_err(|fail| place.locate(fail))?.map(Arc::new);
+        Ok(step)
+    }
+
+    /// Finds the variables of a step of the cache. Without `$ variables on` they are text, and get a note.
+    fn passing(&mut self, step: &Step) -> Res<Option<Passing>> {
+        let known = self.variables.entry(step.session.clone()).or_default();
+        let passing = match step.service {
+            Service::Cache if !step.is_quit() => Passing::of(call::with_variables(&step.text)?),
+            Service::Cache | Service::Files => None,
+            Service::Sql => {
+                known.extend(step.sql_variables().into_iter().map(|(name, _)| name));
+                None
+            }
+        };
+        let Some(passing) = passing else { return Ok(None) };
+
+        if !self.scenario.passes_variables {
+            if let Some(name) =
+                passing.used().find(|name| known.contains(*name)).or(passing.targets().first())
+            {
+                self.scenario.notes.push(format!(
+                    "{}: the cache gets the text '@{name}'. To pass that variable's value, begin the file with `$ variables on`.",
+                    step.place
+                ));
+            }
+            return Ok(None);
+        }
+
+        if ["setup", "check"].contains(&&*step.session) {
+            return Err(misplaced(
+                "only a session passes variables to the cache",
+                "to send that text, put it in quotes",
+            ));
+        }
+        passing.need_known(known)?;
+        known.extend(passing.targets().iter().cloned());
+        Ok(Some(passing))
     }
 
     /// True for a line that begins an item although it is indented. `qty > 0` only continues a statement.
@@ -233,6 +276,9 @@ impl<'a> Parser<'a> {
         if words.len() > 1 && words[0] == "up" && words[1].starts_with('-') {
             return self.settings(place, &words[1..]);
         }
+        if words.first().is_some_and(|word| word == "variables") {
+            return self.pass_variables(&words[1..]);
+        }
 
         let command = Command::parse(place.clone(), text)?;
         if command.moment.is_some() {
@@ -243,6 +289,19 @@ impl<'a> Parser<'a> {
         Ok(())
     }
 
+    fn pass_variables(&mut self, words: &[String]) -> Res<()> {
+        if words != ["on"] {
+            return Err(Fail::usage("this command can't be read", "`variables` takes only `on`")
+                .next("$ variables on"));
+        }
+        if !self.scenario.items.is_empty() {
+            return Err(misplaced("it holds for the whole run", "move it to the top"));
+        }
+
+        self.scenario.passes_variables = true;
+        Ok(())
+    }
+
     fn settings(&mut self, place: &Place, options: &[String]) -> Res<()> {
         if !self.scenario.items.is_empty() {
             return Err(misplaced("settings hold for the whole run", "move it to the top"));
@@ -250,13 +309,23 @@ impl<'a> Parser<'a> {
 
         let mut options = options.iter().map(String::as_str);
         while let Some(option) = options.next() {
+            let like = if option == "--like" {
+                Some(options.next().unwrap_or_default())
+            } else {
+                option.strip_prefix("--like=")
+            };
+            if let Some(word) = like {
+                self.scenario.like = Some(word.parse()?);
+                continue;
+            }
+
             let setting = if option == "--set" { options.next() } else { option.strip_prefix("--set=") };
             let Some(setting) = setting.filter(|setting| setting.contains('=')) else {
                 return Err(Fail::usage(
                     "this command can't be read",
-                    "`up` takes only --set KEY=VALUE here",
+                    "`up` takes only --like SERVER and --set KEY=VALUE here",
                 )
-                .next("write it as in: $ up --set galera_compat=on"));
+                .next("write it as in: $ up --like innodb"));
             };
             self.scenario.settings.push((place.clone(), setting.to_owned()));
         }
@@ -290,6 +359,12 @@ impl<'a> Parser<'a> {
             "setup" => return self.add_setup(step),
             "check" if call::is_only(&step.text, "serial") && !step.expected.is_given() => {
                 self.scenario.items.push(Item::SerialCheck(step.place));
+            }
+            "check" if let Some(rule) = Forbidden::of_check(&step.text) => {
+                if step.expected.is_given() {
+                    return Err(misplaced("a check of errors has no answer", "delete the line below it"));
+                }
+                self.scenario.forbidden.push(rule?);
             }
             "check" => {
                 pitfalls::of_check(&step)?;
@@ -362,6 +437,7 @@ impl Scenario {
             read,
             scenario: Scenario { name: name.to_owned(), text: text.to_owned(), ..Scenario::default() },
             sessions: BTreeSet::new(),
+            variables: BTreeMap::new(),
             fault: None,
         };
         while let Some((number, line)) = parser.peek() {

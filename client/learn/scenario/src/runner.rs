@@ -5,9 +5,10 @@
 
 use crate::driver::LONGEST_SECONDS;
 use crate::history::check_passes;
+use crate::variables::assignment;
 use crate::{
-    Action, Answer, Command, ConnectionId, Data, Driver, Event, Expected, Patience, Place, Placement,
-    Scenario, Step,
+    Action, Answer, Call, Command, ConnectionId, Data, Driver, Event, Expected, Patience, Place, Placement,
+    Scenario, Service, Step, Variables,
 };
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
@@ -21,7 +22,56 @@ struct Session {
     /// One for each service, with its node.
     connections: [Option<(ConnectionId, Slot)>; 3],
     pending: Option<Pending>,
+    variables: Variables,
+    /// Those that the cache has set, and that the SQL connection gets with its next step.
+    unsent: Variables,
 }
+
+impl Session {
+    /// The calls of a step, with the values that pass between SQL and the cache.
+    fn calls(&mut self, step: &Step) -> Arc<[Call]> {
+        if let Some(passing) = &step.passing {
+            return passing.calls(&self.variables).into();
+        }
+        if step.service != Service::Sql || self.unsent.is_empty() {
+            return step.calls.clone();
+        }
+        [assignment(&std::mem::take(&mut self.unsent))]
+            .into_iter()
+            .chain(step.calls.iter().cloned())
+            .collect()
+    }
+
+    /// Takes the variables after a step, and returns those that it has set or used. `of_connection` are those of its server.
+    fn update(&mut self, step: &Step, answer: &Answer, mut of_connection: Variables) -> Variables {
+        if !answer.is_success() {
+            return Variables::new();
+        }
+
+        let mut touched = Variables::new();
+        if let Some(passing) = &step.passing {
+            touched.extend(
+                passing.used().map(|name| (name.clone(), self.variables.get(name).cloned().flatten())),
+            );
+            touched.extend(passing.results(answer));
+            self.unsent.extend(passing.results(answer));
+        } else if !of_connection.is_empty() || step.service == Service::Sql && step.text.contains('@') {
+            for (name, _) in step.sql_variables().into_iter().filter(|(_, is_target)| *is_target) {
+                let value = of_connection.remove(&name).flatten();
+                touched.entry(name).or_insert(value);
+            }
+            touched.extend(
+                of_connection.into_iter().filter(|(name, value)| self.variables.get(name) != Some(value)),
+            );
+        }
+
+        self.variables.extend(touched.clone());
+        touched
+    }
+}
+
+/// A step with its answer, and with the variables that it has set or used.
+type Answered = (Arc<Step>, Answer, Variables);
 
 /// A step whose answer is not in the history yet.
 struct Pending {
@@ -79,6 +129,7 @@ impl<D: Driver> Runner<D> {
         }
 
         let node = match placement {
+            _ if self.driver.is_single() => Slot::ALL[0],
             Some(Placement::Node(node)) => node,
             Some(Placement::Leader) => self.leader(&step.place).await?,
             Some(Placement::Follower) => {
@@ -115,6 +166,8 @@ impl<D: Driver> Runner<D> {
     pub(crate) async fn quit(&mut self, name: &str) {
         let session = self.session(name);
         session.pending = None;
+        session.variables.clear();
+        session.unsent.clear();
         for (connection, _) in std::mem::take(&mut session.connections).into_iter().flatten() {
             self.driver.close(connection).await;
         }
@@ -130,7 +183,8 @@ impl<D: Driver> Runner<D> {
 
     pub async fn set_up(&mut self, scenario: &Scenario) -> Res<()> {
         let Some(last) = scenario.setup.last() else { return Ok(()) };
-        for step in &scenario.setup {
+        let has_tables = self.driver.tables_since_set_up().is_some();
+        for step in scenario.setup.iter().filter(|step| !has_tables || step.service != Service::Sql) {
             if step.is_quit() {
                 self.quit(&step.session).await;
                 continue;
@@ -155,6 +209,10 @@ impl<D: Driver> Runner<D> {
     }
 
     async fn actions(&mut self, command: &Command) -> Res<Vec<Action>> {
+        if self.driver.is_single() {
+            return command.actions_on_one_server().map_err(|fail| command.place.locate(fail));
+        }
+
         let leader = if command.needs_leader() { self.leader(&command.place).await? } else { Slot::ALL[0] };
         command.actions(leader).map_err(|fail| command.place.locate(fail))
     }
@@ -163,6 +221,9 @@ impl<D: Driver> Runner<D> {
     pub async fn command(&mut self, command: &Command) -> Res<()> {
         let locate = |fail| command.place.locate(fail);
         self.history.push(Event::Command(command.clone()));
+        if let Some(key) = command.expired_key() {
+            return self.expire(command, key).await.map_err(locate);
+        }
 
         for action in self.actions(command).await? {
             self.driver.act(&action).await.map_err(locate)?;
@@ -180,20 +241,16 @@ impl<D: Driver> Runner<D> {
         let (connection, node) = self.connection(step).await?;
         self.session(&step.session).pending =
             Some(Pending { step: step.clone(), connection, node, answer: None });
+        let calls = self.session(&step.session).calls(step);
         let Some((fault, moment)) = fault.and_then(|fault| Some((fault, fault.moment?))) else {
-            self.driver.send(connection, step.calls.clone());
+            self.driver.send(connection, calls);
             return Ok(node);
         };
 
         let locate = |fail| fault.place.locate(fail);
         let actions = self.actions(fault).await?;
         self.history.push(Event::Command(fault.clone()));
-        if !self
-            .driver
-            .send_with_fault(connection, step.calls.clone(), moment, &actions)
-            .await
-            .map_err(locate)?
-        {
+        if !self.driver.send_with_fault(connection, calls, moment, &actions).await.map_err(locate)? {
             let answer = self.driver.take_answer(connection).unwrap_or(Answer::Waits).explained();
             let why = format!("the next step never gets to the moment {moment}; its answer is: {answer}");
             return Err(locate(
@@ -224,8 +281,9 @@ impl<D: Driver> Runner<D> {
 
         for (at, (step, node)) in steps.iter().zip(nodes).enumerate() {
             let taken = self.take_answer(&step.session, patience(step)).await?;
-            let answer = taken.map_or(Answer::Done(0), |(_, answer)| answer);
-            self.history.push(Event::Step { step: step.clone(), node, answer, is_simultaneous: at > 0 });
+            let (step, answer, variables) =
+                taken.unwrap_or((step.clone(), Answer::Done(0), Variables::new()));
+            self.history.push(Event::Step { step, node, answer, variables, is_simultaneous: at > 0 });
         }
         self.let_others_finish(steps).await;
         Ok(())
@@ -240,7 +298,8 @@ impl<D: Driver> Runner<D> {
                 .iter()
                 .any(|event| matches!(event, Event::Step { step: own, .. } if Arc::ptr_eq(own, &step)))
             {
-                history.push(Event::Step { step, node, answer: Answer::Waits, is_simultaneous });
+                let variables = Variables::new();
+                history.push(Event::Step { step, node, answer: Answer::Waits, variables, is_simultaneous });
                 is_simultaneous = true;
             }
         }
@@ -254,6 +313,7 @@ impl<D: Driver> Runner<D> {
             step: step.clone(),
             node: Slot::ALL[0],
             answer,
+            variables: Variables::new(),
             is_simultaneous: false,
         });
     }
@@ -293,33 +353,37 @@ impl<D: Driver> Runner<D> {
     }
 
     /// A session's pending step and its answer. The step stays pending if that is [`Answer::Waits`].
-    async fn take_answer(&mut self, name: &str, patience: Patience) -> Res<Option<(Arc<Step>, Answer)>> {
+    async fn take_answer(&mut self, name: &str, patience: Patience) -> Res<Option<Answered>> {
         self.wait(&|step| step.session == name, patience).await;
 
-        let session = self.session(name);
+        let session = self.sessions.entry(name.to_owned()).or_default();
         let Some(pending) = &mut session.pending else { return Ok(None) };
         let step = pending.step.clone();
         let answer = match pending.answer.take() {
             Some(answer) => answer,
             None if patience == Patience::LONGEST => return Err(step.waits_for_ever()),
-            None => return Ok(Some((step, Answer::Waits))),
+            None => return Ok(Some((step, Answer::Waits, Variables::new()))),
         };
 
+        let of_connection = self.driver.variables(pending.connection);
+        let variables = session.update(&step, &answer, of_connection);
         session.pending = None;
         if matches!(answer, Answer::Unknown | Answer::Disconnected)
             && let Some((connection, _)) = session.connections[step.service as usize].take()
         {
             self.driver.close(connection).await;
         }
-        Ok(Some((step, answer)))
+        Ok(Some((step, answer, variables)))
     }
 
     /// Waits for the answer to a session's pending step, and records it. Returns false if there is no such step.
     pub async fn late_answer(&mut self, name: &str, expected: Expected) -> Res<bool> {
         let patience = if expected.names(&Answer::Waits) { Patience::Brief } else { Patience::LONGEST };
-        let Some((step, answer)) = self.take_answer(name, patience).await? else { return Ok(false) };
+        let Some((step, answer, variables)) = self.take_answer(name, patience).await? else {
+            return Ok(false);
+        };
 
-        self.history.push(Event::LateAnswer { step, answer, expected });
+        self.history.push(Event::LateAnswer { step, answer, variables, expected });
         Ok(true)
     }
 

@@ -1,10 +1,11 @@
 //! A scenario after it has been read.
 
-use crate::{Answer, Call, Command, Expected, Service};
+use crate::variables::Passing;
+use crate::{Answer, Call, Command, Expected, Forbidden, Like, Service};
 use plait_base::lexer::{Kind, Lexer};
-use plait_words::fail::{Code, Fail};
+use plait_words::fail::{Code, Fail, Res};
 use plait_words::slot::Slot;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -47,10 +48,26 @@ pub struct Step {
     pub text: String,
     /// They are sent in turn, until one fails. `QUIT` has none.
     pub calls: Arc<[Call]>,
+    /// If a step of the cache has variables, this decides its calls.
+    pub passing: Option<Arc<Passing>>,
     pub expected: Expected,
 }
 
 impl Step {
+    /// The model for the requests that the runner sends for a line. They have connections of their own.
+    pub(crate) fn of_runner(place: &Place) -> Step {
+        Step {
+            place: place.clone(),
+            session: "check".to_owned(),
+            service: Service::Sql,
+            placement: None,
+            text: String::new(),
+            calls: Arc::new([]),
+            passing: None,
+            expected: Expected::default(),
+        }
+    }
+
     /// Another step of the same session, without an expected answer.
     pub fn with_call(&self, call: Call) -> Step {
         Step { service: call.service(), calls: Arc::new([call]), ..self.quit() }
@@ -59,13 +76,11 @@ impl Step {
     /// The step that closes this session's connections.
     pub fn quit(&self) -> Step {
         Step {
-            place: self.place.clone(),
             session: self.session.clone(),
             service: self.service,
             placement: self.placement,
             text: "QUIT".to_owned(),
-            calls: Arc::new([]),
-            expected: Expected::default(),
+            ..Step::of_runner(&self.place)
         }
     }
 
@@ -181,6 +196,13 @@ pub struct Scenario {
     pub sources: BTreeMap<String, String>,
     /// Each `KEY=VALUE` of `$ up --set`.
     pub settings: Vec<(Place, String)>,
+    /// The server that `--like` names.
+    pub like: Option<Like>,
+    /// True after `$ variables on`.
+    pub passes_variables: bool,
+    pub forbidden: Vec<Forbidden>,
+    /// Warnings about lines that may not mean what their author thinks.
+    pub notes: Vec<String>,
     /// A `SOURCE` has become one step for each of its statements.
     pub setup: Vec<Arc<Step>>,
     /// The set-up as it is written.
@@ -211,6 +233,45 @@ impl Scenario {
             Item::Command(command) => Some(command),
             _ => None,
         })
+    }
+
+    /// Each session in the order of its first step, with the numbers of the lines that have its steps and their answers.
+    pub fn lines_by_session(&self) -> Vec<(String, Vec<usize>)> {
+        let mut sessions: Vec<(String, Vec<usize>)> = Vec::new();
+        let mut add = |name: &String, place: &Place, expected: &Expected| {
+            let lines = place.line..=expected.last_line();
+            match sessions.iter_mut().find(|(known, _)| known == name) {
+                Some((_, known)) => known.extend(lines),
+                None => sessions.push((name.clone(), lines.collect())),
+            }
+        };
+
+        for item in &self.items {
+            match item {
+                Item::Steps { steps, .. } => {
+                    steps.iter().for_each(|it| add(&it.session, &it.place, &it.expected))
+                }
+                Item::LateAnswer { place, session, expected } => add(session, place, expected),
+                _ => {}
+            }
+        }
+        sessions
+    }
+
+    /// True if a session sends a request to this service.
+    pub fn uses(&self, service: Service) -> bool {
+        self.steps().any(|step| step.service == service && !step.is_quit())
+    }
+
+    /// The names of the variables that steps of the cache use.
+    pub fn passed_variables(&self) -> BTreeSet<String> {
+        self.steps().flat_map(|step| &step.passing).flat_map(|passing| passing.used()).cloned().collect()
+    }
+
+    /// Refuses the first command that one server can't carry out.
+    pub fn need_one_server(&self) -> Res<()> {
+        self.commands()
+            .try_for_each(|it| it.actions_on_one_server().map(drop).map_err(|fail| it.place.locate(fail)))
     }
 
     pub fn serial_check(&self) -> Option<&Place> {

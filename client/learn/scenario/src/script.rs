@@ -48,6 +48,9 @@ impl<D: Driver> Runner<D> {
         on_mismatch: OnMismatch,
         progress: &dyn Fn(usize, &[Event]),
     ) -> Res<()> {
+        if self.driver.is_single() {
+            scenario.need_one_server()?;
+        }
         self.set_up(scenario).await?;
 
         let must_stop = |events: &[Event]| {

@@ -59,7 +59,7 @@ impl Scenario {
                         );
                     }
                 }
-                Event::LateAnswer { step, answer, expected } if differs || !expected.is_given() => {
+                Event::LateAnswer { step, answer, expected, .. } if differs || !expected.is_given() => {
                     edits.replace(
                         expected,
                         indent(step.place.line),

@@ -30,9 +30,11 @@ pub(crate) fn differences<'a>(run: &'a Outcome, order: &[usize], serial: &'a Out
     let longest_ms = run.duration_ms.max(serial.duration_ms);
     let expiry = |contents: &Contents| contents.expires_in_ms.unwrap_or(u64::MAX);
     for name in names {
-        let own = run.data.get(name);
-        let serial = serial.data.get(name);
+        let own = run.data.get(name).map(|it| &**it);
+        let serial = serial.data.get(name).map(|it| &**it);
         let is_same = match (own, serial) {
+            // Both runs share the rows of a table that neither has changed.
+            (Some(a), Some(b)) if std::ptr::eq(a, b) => true,
             (Some(a), Some(b)) => a.rows == b.rows && expiry(a).abs_diff(expiry(b)) <= longest_ms,
             // The runs differ in length, so a key may have expired in only one of them.
             _ => own.or(serial).and_then(|it| it.expires_in_ms).is_some_and(|left_ms| left_ms <= longest_ms),

@@ -1,20 +1,19 @@
-//! Shows a wrong run as a table with a column for each session, and writes it as a scenario.
+//! A wrong run, and the scenario that repeats it.
 
-use crate::difference::answer_text;
 use crate::sessions::Sessions;
-use plait_scenario::{Answer, Command, Event, Expected, Moment, Step};
-use plait_words::text::{quoted, wrap};
+use crate::table::{Table, wrapped};
+use plait_scenario::{Answer, Event, Expected, Like, Scenario, Step, variables_text};
+use plait_words::text::quoted;
+use std::collections::BTreeSet;
 
-const TABLE_CHARS: usize = 100;
-const GAP_CHARS: usize = 3;
-/// Long steps are shortened until the table has this number of lines, or one for each step and each answer.
-const TABLE_LINES: usize = 28;
-const CELL_LINES_MAX: usize = 4;
+const COMMENT_CHARS: usize = 100;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
     Check,
     NotSerial,
+    /// A session has got an error that the scenario forbids.
+    Error,
     /// An invariant of the simulator is broken.
     Plait,
 }
@@ -26,24 +25,72 @@ pub struct Finding {
     pub history: Vec<Event>,
 }
 
-fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    wrap(&words.join(" "), width).lines().map(str::to_owned).collect()
-}
+/// The lines of a new scenario. Each remembers the line of the explored file from which it comes.
+#[derive(Default)]
+struct Draft(Vec<(Option<usize>, String)>);
 
-fn fault_text(command: &Command) -> String {
-    let when = match command.moment {
-        None => String::new(),
-        Some(Moment::BeforeCommit) => ", as the next step arrives".to_owned(),
-        Some(Moment::InCommit(1)) => ", while the next step is replicated".to_owned(),
-        Some(Moment::InCommit(number)) => format!(", while entry {number} of the next step is replicated"),
-        Some(Moment::BeforeReply) => ", between the next step's commit and its reply".to_owned(),
-    };
-    format!(" {}{when} ", command.words.join(" "))
-}
+impl Draft {
+    fn push(&mut self, text: impl ToString) {
+        self.0.push((None, text.to_string()));
+    }
 
-fn with_expected(step: String, expected: &Expected) -> String {
-    if expected.is_given() { format!("{step}\n{}", expected.text()) } else { step }
+    fn push_step(&mut self, prefix: &str, step: &Step, expected: &Expected) {
+        self.0.push((Some(step.place.line), format!("{prefix}{step}")));
+        if expected.is_given() {
+            self.push(expected.text());
+        }
+    }
+
+    fn push_answer(&mut self, prefix: &str, event: &Event) {
+        let (Event::Step { answer, variables, .. } | Event::LateAnswer { answer, variables, .. }) = event
+        else {
+            return;
+        };
+        let comment =
+            if variables.is_empty() { String::new() } else { format!("  # {}", variables_text(variables)) };
+        self.push(format!("{prefix}{}{comment}", answer.explained()));
+    }
+
+    /// Replaces the number in a sentence's first "line N" by that of the same step here. The draft follows `above` lines.
+    fn renumbered(&self, sentence: &str, above: usize) -> String {
+        let mut number = above + 1;
+        for (origin, text) in &self.0 {
+            let old = origin.map(|line| format!(" in line {line} "));
+            if let Some(old) =
+                old.filter(|old| sentence.find(old).is_some_and(|at| Some(at) == sentence.find(" in line ")))
+            {
+                return sentence.replacen(&old, &format!(" in line {number} "), 1);
+            }
+            number += text.split('\n').count();
+        }
+        sentence.to_owned()
+    }
+
+    fn push_settings(&mut self, scenario: &Scenario, overrides: &[String]) {
+        if let Some(like) = scenario.like {
+            self.push(format!("$ up --like {like}"));
+        }
+        for setting in scenario.settings.iter().map(|(_, setting)| setting).chain(overrides) {
+            self.push(format!("$ up --set {}", quoted(setting)));
+        }
+        if scenario.passes_variables {
+            self.push("$ variables on");
+        }
+    }
+
+    fn push_event(&mut self, event: &Event) {
+        match event {
+            Event::Step { step, answer, variables, is_simultaneous, .. } => {
+                self.push_step(if *is_simultaneous { "& " } else { "" }, step, &Expected::default());
+                if step.is_worth_showing(answer) || !variables.is_empty() {
+                    self.push_answer("", event);
+                }
+            }
+            Event::LateAnswer { step, .. } => self.push_answer(&format!("{}: ", step.session), event),
+            Event::Command(command) => self.push(command),
+            Event::Check { .. } | Event::NoLateAnswer { .. } => {}
+        }
+    }
 }
 
 impl Finding {
@@ -57,67 +104,31 @@ impl Finding {
         )
     }
 
-    pub fn table(&self, sessions: &Sessions) -> String {
-        let mut lines = Vec::new();
-        for cell_lines in (1..=CELL_LINES_MAX).rev() {
-            lines = self.table_lines(&sessions.names(), cell_lines);
-            if lines.len() <= TABLE_LINES {
-                break;
-            }
-        }
-        lines.join("\n")
+    pub fn has_fault(&self) -> bool {
+        self.history.iter().any(|event| matches!(event, Event::Command(_)))
     }
 
-    fn heading(&self, name: &str) -> String {
-        let node = self.history.iter().find_map(|event| match event {
-            Event::Step { step, node, .. } if step.session == name => Some(*node),
-            _ => None,
-        });
-        match node {
-            Some(node) if node.at() == 0 => format!("{name} on {node}, the leader"),
-            Some(node) => format!("{name} on {node}"),
-            None => name.to_owned(),
-        }
-    }
-
-    fn table_lines(&self, names: &[&str], cell_lines: usize) -> Vec<String> {
-        let width = TABLE_CHARS / names.len();
-        let cell = |step: &Step, text: &str| {
-            let column = names.iter().position(|name| *name == step.session).unwrap_or_default();
-            let mut lines = wrapped(text, width - GAP_CHARS - 2);
-            if lines.len() > cell_lines {
-                lines.truncate(cell_lines);
-                lines[cell_lines - 1].push('…');
-            }
-            let indent =
-                move |(at, line): (usize, String)| " ".repeat(column * width + 2 * at.min(1)) + &line;
-            lines.into_iter().enumerate().map(indent)
-        };
-        let reply = |step: &Step, answer: &Answer| cell(step, &format!("=> {}", answer_text(answer)));
-
-        let headings: Vec<String> =
-            names.iter().map(|name| format!("{:width$}", self.heading(name))).collect();
-        let rules = vec!["-".repeat(width - GAP_CHARS); names.len()];
-        let mut lines = vec![headings.concat().trim_end().to_owned(), rules.join(&" ".repeat(GAP_CHARS))];
+    /// True if whole sessions have run one after another, without a fault. Then no race explains the finding.
+    pub fn is_serial(&self) -> bool {
+        let mut sessions = Vec::new();
         for event in &self.history {
             match event {
-                Event::Step { step, answer, is_simultaneous, .. }
-                    if !step.is_quit() && *answer != Answer::Skipped =>
-                {
-                    let when = if *is_simultaneous { "(at the same time) " } else { "" };
-                    lines.extend(cell(step, &format!("{when}{}", step.text)));
-                    if step.is_worth_showing(answer) {
-                        lines.extend(reply(step, answer));
-                    }
+                Event::Step { answer: Answer::Waits, .. } | Event::Step { is_simultaneous: true, .. } => {
+                    return false;
                 }
-                Event::LateAnswer { step, answer, .. } => lines.extend(reply(step, answer)),
-                Event::Command(command) => {
-                    lines.push(format!("{:*^1$}", fault_text(command), width * names.len() - GAP_CHARS));
-                }
+                Event::Step { step, .. } => sessions.push(&step.session),
                 _ => {}
             }
         }
-        lines
+
+        sessions.dedup();
+        let is_unbroken = sessions.len() == BTreeSet::from_iter(&sessions).len();
+        is_unbroken && !self.has_fault() && self.cause != Cause::Plait
+    }
+
+    pub fn table(&self, sessions: &Sessions) -> String {
+        let has_nodes = sessions.scenario.like != Some(Like::Innodb);
+        Table { names: &sessions.names(), has_nodes, history: &self.history }.text()
     }
 
     /// The scenario that repeats the run. `relocate` gives the name by which the new file finds that of a `SOURCE`.
@@ -128,41 +139,31 @@ impl Finding {
         relocate: &dyn Fn(&str) -> String,
     ) -> String {
         let scenario = &sessions.scenario;
-        let mut lines = vec![format!(
-            "{} {}, to whose lines this refers:",
-            Finding::HEADING,
-            scenario.name.escape_debug()
-        )];
-        lines.extend(wrapped(&self.sentence, TABLE_CHARS).iter().map(|line| format!("# {line}")));
-
-        for setting in scenario.settings.iter().map(|(_, setting)| setting).chain(overrides) {
-            lines.push(format!("$ up --set {}", quoted(setting)));
-        }
+        let mut draft = Draft::default();
+        draft.push_settings(scenario, overrides);
         for step in &scenario.written_setup {
             let text = step.source().map_or(step.text.clone(), |name| format!("SOURCE {}", relocate(name)));
-            lines.push(with_expected(Step { text, ..step.clone() }.to_string(), &step.expected));
+            draft.push_step("", &Step { text, ..step.clone() }, &step.expected);
         }
 
-        lines.push(String::new());
-        for event in &self.history {
-            match event {
-                Event::Step { step, answer, is_simultaneous, .. } => {
-                    lines.push(format!("{}{step}", if *is_simultaneous { "& " } else { "" }));
-                    if step.is_worth_showing(answer) {
-                        lines.push(answer.to_string());
-                    }
-                }
-                Event::LateAnswer { step, answer, .. } => lines.push(format!("{}: {answer}", step.session)),
-                Event::Command(command) => lines.push(command.to_string()),
-                Event::Check { .. } | Event::NoLateAnswer { .. } => {}
-            }
-        }
+        draft.push("");
+        self.history.iter().for_each(|event| draft.push_event(event));
 
-        lines.push(String::new());
-        lines.extend(scenario.checks().map(|check| with_expected(check.to_string(), &check.expected)));
+        draft.push("");
+        scenario.checks().for_each(|check| draft.push_step("", check, &check.expected));
+        if !self.has_fault() {
+            scenario.forbidden.iter().for_each(|rule| draft.push(format!("check> {rule}")));
+        }
         if sessions.must_be_serial() {
-            lines.push("check> serial".to_owned());
+            draft.push("check> serial");
         }
+
+        // A longer number may make its line longer, but must not add one.
+        let comments = wrapped(&self.sentence, COMMENT_CHARS);
+        let mut lines = vec![format!("{} {}:", Finding::HEADING, scenario.name.escape_debug())];
+        lines.push(format!("# {}", draft.renumbered(&comments[0], 1 + comments.len())));
+        lines.extend(comments[1..].iter().map(|line| format!("# {line}")));
+        lines.extend(draft.0.into_iter().map(|(_, text)| text));
         lines.join("\n") + "\n"
     }
 }

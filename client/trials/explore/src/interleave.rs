@@ -2,7 +2,9 @@
 //!
 //! Invariant: it does only what the lines of a scenario can do, so that its history can be saved as one.
 
-use crate::schedule::{Disturbance, ENTRIES_MAX, FaultKind, PlannedFault, Schedule, Turn};
+use crate::dependence::{Dependences, Executed, StepId};
+use crate::faults::FaultKind;
+use crate::schedule::{Disturbance, ENTRIES_MAX, PlannedFault, Schedule, Turn};
 use crate::sessions::Sessions;
 use plait_play::scenario::Simulated;
 use plait_scenario::{Answer, Command, Driver, Event, Expected, Patience, Placement, Runner, Service, Step};
@@ -13,6 +15,28 @@ use std::time::Duration;
 
 /// A blocking command of the cache is given up after this time, if the session that would wake it may have failed.
 const BLOCKED_MAX: Patience = Patience::UpTo(Duration::from_secs(3));
+/// So many keys can expire before a step: those that end first, among those that have this time left.
+const EXPIRING_MAX: usize = 8;
+const EXPIRING_LEFT_MS: u64 = 50;
+/// A slow node applies a commit later than any session can send its next steps, but still hears its leader in time.
+const SLOW_DELAY: &str = "--delay=100ms";
+
+/// The steps that get no turn of their own.
+#[derive(Debug, Clone)]
+pub(crate) enum Pruning {
+    None,
+    /// Those that no other session can notice, to judge by their text.
+    ByText,
+    /// Also those that none has noticed so far.
+    ByRuns(Arc<Dependences>),
+}
+
+/// The choices and the steps of a finished run.
+#[derive(Debug, Default)]
+pub(crate) struct Course {
+    pub turns: Vec<Turn>,
+    pub executed: Vec<Executed>,
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -26,7 +50,7 @@ struct Interleaving<'a> {
     runner: &'a mut Runner<Simulated>,
     sessions: &'a Sessions,
     schedule: &'a Schedule,
-    is_pruned: bool,
+    pruning: &'a Pruning,
     states: Vec<State>,
     /// Number of steps that each session has sent.
     sent: Vec<usize>,
@@ -35,6 +59,7 @@ struct Interleaving<'a> {
     /// The fault that is made and not healed.
     standing: Option<PlannedFault>,
     turns: Vec<Turn>,
+    executed: Vec<Executed>,
 }
 
 fn is_only_sleep(step: &Step) -> bool {
@@ -70,8 +95,36 @@ impl Interleaving<'_> {
 
     fn command(&self, verb: &str, fault: PlannedFault) -> Command {
         let node = fault.node.map_or("all".to_owned(), |node| node.to_string());
-        let words = if verb == "heal" { vec![verb.to_owned()] } else { vec![verb.to_owned(), node] };
-        Command { place: self.step(0, 0).place.clone(), words, moment: fault.moment }
+        let words = match verb {
+            "heal" => vec![verb],
+            "slow" => vec![verb, &node, SLOW_DELAY],
+            _ => vec![verb, &node],
+        };
+        Command { moment: fault.moment, ..self.command_of(&words) }
+    }
+
+    fn command_of(&self, words: &[&str]) -> Command {
+        let words = words.iter().map(|word| (*word).to_owned()).collect();
+        Command { place: self.step(0, 0).place.clone(), words, moment: None }
+    }
+
+    /// One server is started again at once, as a service manager would do.
+    async fn restart_one_server(&mut self) -> Res<()> {
+        if self.runner.driver.is_single() { self.heal().await } else { Ok(()) }
+    }
+
+    /// Lets a key expire if this turn has that disturbance. Returns the keys that could.
+    async fn expiry(&mut self) -> Res<Vec<String>> {
+        let keys = self.runner.driver.expiring_keys(EXPIRING_LEFT_MS).into_iter();
+        let names: Vec<String> =
+            keys.filter_map(|key| String::from_utf8(key).ok()).take(EXPIRING_MAX).collect();
+
+        if let Some(Disturbance::Expiry(at)) = self.disturbance()
+            && let Some(name) = names.get(usize::from(at))
+        {
+            self.runner.command(&self.command_of(&["expire", name])).await?;
+        }
+        Ok(names)
     }
 
     /// Makes this turn's fault if that comes before the step, and returns it if it comes inside.
@@ -84,6 +137,7 @@ impl Interleaving<'_> {
         }
 
         self.runner.command(&command).await?;
+        self.restart_one_server().await?;
         Ok(None)
     }
 
@@ -92,7 +146,7 @@ impl Interleaving<'_> {
         let verb = match fault.kind {
             FaultKind::Kill | FaultKind::PowerOff => "start",
             FaultKind::Pause => "resume",
-            FaultKind::Cut => "heal",
+            FaultKind::Cut | FaultKind::Slow | FaultKind::Expire => "heal",
         };
         self.runner.command(&self.command(verb, PlannedFault { moment: None, ..fault })).await
     }
@@ -134,26 +188,51 @@ impl Interleaving<'_> {
 
             let session = self.number_of(step);
             let has_more = self.sent[session] < self.sessions.all[session].steps.len();
-            match answer {
-                _ if matches!(self.states[session], State::Succeeded | State::Failed) => {}
-                Answer::Waits => self.states[session] = State::Waiting,
-                _ if !answer.is_success() => self.end(session, State::Failed).await?,
-                _ if has_more => self.states[session] = State::Ready,
-                _ => self.end(session, State::Succeeded).await?,
+            let state = match answer {
+                _ if matches!(self.states[session], State::Succeeded | State::Failed) => continue,
+                Answer::Waits => State::Waiting,
+                _ if !answer.is_success() => State::Failed,
+                _ if has_more => State::Ready,
+                _ => State::Succeeded,
+            };
+
+            if state != State::Waiting {
+                let name = &self.sessions.all[session].name;
+                self.executed.push(Executed {
+                    id: (session as u8, self.sent[session] as u16 - 1),
+                    footprint: self.runner.driver.take_footprint(name),
+                    leaves_open: state != State::Failed && self.runner.is_in_transaction(name),
+                });
+            }
+            match state {
+                State::Ready | State::Waiting => self.states[session] = state,
+                State::Succeeded | State::Failed => self.end(session, state).await?,
             }
         }
     }
 
+    /// A session's last step always has a turn.
+    fn needs_turn(&self, session: usize, number: usize) -> bool {
+        let own = &self.sessions.all[session];
+        let step = &own.steps[number];
+        match self.pruning {
+            _ if number + 1 == own.steps.len() => true,
+            Pruning::None => true,
+            _ if step.is_local && step.service() == Service::Cache => false,
+            Pruning::ByText => !step.is_local || self.runner.is_in_transaction(&own.name),
+            Pruning::ByRuns(known) => !known.is_unnoticed((session as u8, number as u16)),
+        }
+    }
+
+    /// The step that a session would send in its next turn.
+    fn next_turn(&self, session: usize) -> StepId {
+        let number = (self.sent[session]..).find(|number| self.needs_turn(session, *number));
+        (session as u8, number.expect("the last step has a turn") as u16)
+    }
+
     /// Sends a session's next steps for as long as nobody else can notice them. Returns true if it can go on.
     async fn send_local_steps(&mut self, session: usize) -> Res<bool> {
-        let own = &self.sessions.all[session];
-        while self.is_pruned
-            && self.states[session] == State::Ready
-            && self.sent[session] + 1 < own.steps.len()
-            && own.steps[self.sent[session]].is_local
-            && (own.steps[self.sent[session]].placed[0].service == Service::Cache
-                || !self.runner.is_in_transaction(&own.name))
-        {
+        while self.states[session] == State::Ready && !self.needs_turn(session, self.sent[session]) {
             let step = self.take_step(session);
             self.send(&[step], None).await?;
             self.take_answers().await?;
@@ -164,14 +243,22 @@ impl Interleaving<'_> {
     fn choose(&self, ready: &[usize]) -> (usize, Turn) {
         let previous =
             self.turns.last().and_then(|turn| turn.chosen).map(usize::from).filter(|it| ready.contains(it));
-        let planned = self.schedule.choice(self.turns.len(), ready);
+        // In a cluster with another start, the same schedule may meet other waits.
+        let planned = self.schedule.choice(self.turns.len(), ready).filter(|it| ready.contains(it));
         let chosen = planned.or(previous).unwrap_or(ready[0]);
 
         let is_own_read =
             |last: &Turn| last.chosen == Some(chosen as u8) && last.has_succeeded && !last.has_written;
+        let id = self.next_turn(chosen);
         let turn = Turn {
             chosen: Some(chosen as u8),
-            others: ready.iter().filter(|other| **other != chosen).map(|other| *other as u8).collect(),
+            step: id.1,
+            others: ready
+                .iter()
+                .filter(|other| **other != chosen)
+                .map(|other| self.next_turn(*other))
+                .collect(),
+            is_private: matches!(self.pruning, Pruning::ByRuns(known) if !known.is_shared(id)),
             continues: previous.is_some(),
             waiting_nodes: self
                 .all_in(State::Waiting)
@@ -187,7 +274,7 @@ impl Interleaving<'_> {
     async fn turn(&mut self, ready: &[usize]) -> Res<()> {
         let (chosen, mut turn) = self.choose(ready);
         let mut senders = vec![chosen];
-        if let Some(Disturbance::Simultaneous(other)) = self.disturbance() {
+        if let Some(Disturbance::Simultaneous { other, .. }) = self.disturbance() {
             senders.push(other.into());
         }
 
@@ -196,6 +283,9 @@ impl Interleaving<'_> {
             if self.send_local_steps(session).await? {
                 able.push(session);
             }
+        }
+        if self.sessions.step((chosen as u8, turn.step)).service() == Service::Cache {
+            turn.expiring = self.expiry().await?;
         }
         let fault = self.fault().await?;
         let steps: Vec<Arc<Step>> = able.into_iter().map(|session| self.take_step(session)).collect();
@@ -211,7 +301,7 @@ impl Interleaving<'_> {
             turn.has_written = turn.entries > 0 || step.service == Service::Cache;
         }
         self.turns.push(turn);
-        Ok(())
+        self.restart_one_server().await
     }
 
     /// Goes on when all sessions wait: lets time pass, or else heals the fault, or else gives up a step.
@@ -251,7 +341,8 @@ impl Interleaving<'_> {
         self.fault().await?;
         self.turns.push(Turn::default());
         self.heal().await?;
-        if self.runner.driver.serving().await.len() < Slot::ALL.len() {
+        let nodes = if self.runner.driver.is_single() { 1 } else { Slot::ALL.len() };
+        if self.runner.driver.serving().await.len() < nodes {
             return Err(Fail::bug("a node does not recover from a fault", format!("{:?}", self.schedule)));
         }
 
@@ -269,20 +360,21 @@ pub(crate) async fn run(
     runner: &mut Runner<Simulated>,
     sessions: &Sessions,
     schedule: &Schedule,
-    is_pruned: bool,
-) -> Res<Vec<Turn>> {
+    pruning: &Pruning,
+) -> Res<Course> {
     let count = sessions.all.len();
     let mut interleaving = Interleaving {
         runner,
         sessions,
         schedule,
-        is_pruned,
+        pruning,
         states: vec![State::Ready; count],
         sent: vec![0; count],
         seen: 0,
         standing: None,
         turns: Vec::new(),
+        executed: Vec::new(),
     };
     interleaving.run().await?;
-    Ok(interleaving.turns)
+    Ok(Course { turns: interleaving.turns, executed: interleaving.executed })
 }

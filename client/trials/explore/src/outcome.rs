@@ -4,6 +4,7 @@ use crate::sessions::Sessions;
 use plait_play::scenario::Recording;
 use plait_scenario::{Answer, Call, Data, Event, Row, Service, Step};
 use plait_words::slot::Slot;
+use std::sync::Arc;
 
 /// The cache answers these commands from its clock, by chance, or from the state of the cluster.
 const VARYING: [&str; 13] = [
@@ -124,7 +125,7 @@ impl Outcome {
     pub fn of(sessions: &Sessions, recording: &Recording) -> Outcome {
         let mut data = recording.data.clone().unwrap_or_default();
         for (_, contents) in data.iter_mut().filter(|(name, _)| name.starts_with("key ")) {
-            mask(&mut contents.rows, is_stream_id);
+            mask(&mut Arc::make_mut(contents).rows, is_stream_id);
         }
 
         Outcome {

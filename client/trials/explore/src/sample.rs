@@ -1,12 +1,13 @@
 //! Tries schedules that are drawn from a seed, for a caller that has many scenarios and little time for each.
 
 use crate::finding::{Cause, Finding};
+use crate::interleave::Pruning;
 use crate::schedule::{Bounds, Schedule};
 use crate::search::{Observer, Search, SearchVerdict};
 use crate::sessions::Sessions;
 use plait_base::Draws;
 use plait_play::scenario::Simulator;
-use plait_scenario::Event;
+use plait_scenario::{Event, Like};
 use plait_words::fail::Res;
 use plait_words::slot::Slot;
 use std::sync::Arc;
@@ -32,7 +33,8 @@ pub fn sample<'a>(
     seed: u64,
     runs: u64,
 ) -> impl Iterator<Item = Res<(SearchVerdict, Vec<Event>)>> {
-    let search = Search::new(simulator, sessions, Bounds::usual(sessions.all.len()), &Unobserved);
+    let bounds = Bounds::usual(Like::Plait, sessions.all.len());
+    let search = Search::new(simulator.clone(), sessions, bounds.clone(), Pruning::ByText, &Unobserved);
     let mut draws = Draws::new(seed, "explore.sample", 0);
     let mut disturbed: Vec<Schedule> = Vec::new();
 
@@ -45,9 +47,9 @@ pub fn sample<'a>(
             Schedule::clone(draws.pick::<&Schedule>(&choices))
         };
 
-        let (recording, successors) = search.run(&schedule)?;
+        let (recording, course) = search.run(&schedule)?;
         let history = recording.history.clone();
-        match successors {
+        match course.map(|course| schedule.successors(&course.turns, &bounds)) {
             Ok(_) if schedule.disturbance.is_some() => {}
             Ok(all) => disturbed.extend(all.into_iter().filter(|it| it.disturbance.is_some())),
             Err(fail) if history.is_empty() => return Err(fail),

@@ -2,65 +2,21 @@
 //!
 //! Invariant: each schedule within the bounds is the successor of exactly one other, or is one of the first.
 
+use crate::dependence::StepId;
+use crate::faults::FaultKind;
 use crate::sessions::SESSIONS_MAX;
 use plait_base::Draws;
-use plait_scenario::Moment;
-use plait_words::fail::{Fail, Res};
-use plait_words::fault::word_of;
+use plait_scenario::{Like, Moment};
 use plait_words::slot::Slot;
 
 const LEADER: Slot = Slot::ALL[0];
 /// A step gets faults in this number of its log entries.
 pub(crate) const ENTRIES_MAX: u64 = 16;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FaultKind {
-    Kill,
-    Cut,
-    Pause,
-    PowerOff,
-}
-
-impl FaultKind {
-    pub const ALL: [FaultKind; 4] = [FaultKind::Kill, FaultKind::Cut, FaultKind::Pause, FaultKind::PowerOff];
-
-    /// Its command.
-    pub fn word(self) -> &'static str {
-        match self {
-            FaultKind::Kill => "kill",
-            FaultKind::Cut => "cut",
-            FaultKind::Pause => "pause",
-            FaultKind::PowerOff => "power-off",
-        }
-    }
-
-    pub(crate) fn ends_process(self) -> bool {
-        matches!(self, FaultKind::Kill | FaultKind::PowerOff)
-    }
-
-    /// Reads `kill,cut`, `all` or `none`.
-    pub fn parse_list(text: &str) -> Res<Vec<FaultKind>> {
-        let mut named = Vec::new();
-        for word in text.split(',').map(str::trim) {
-            let kind = FaultKind::ALL.into_iter().find(|kind| word_of(word) == Some(kind.word()));
-            match (word, kind) {
-                (_, Some(kind)) => named.push(kind),
-                ("all", _) => named.extend(FaultKind::ALL),
-                ("none", _) => {}
-                _ => {
-                    let why = "--faults takes kill, cut, pause and power-off, or none";
-                    return Err(Fail::usage(format!("the fault '{word}' is not explored"), why)
-                        .next("--faults kill,cut"));
-                }
-            }
-        }
-        Ok(FaultKind::ALL.into_iter().filter(|kind| named.contains(kind)).collect())
-    }
-}
-
 /// The extent of a search. A preemption is a switch away from a session that could go on.
 #[derive(Debug, Clone)]
 pub struct Bounds {
+    pub like: Like,
     pub faults: Vec<FaultKind>,
     pub preemptions: u8,
     /// The bound for a run with a fault, or with two simultaneous steps.
@@ -70,10 +26,11 @@ pub struct Bounds {
 }
 
 impl Bounds {
-    pub fn usual(sessions: usize) -> Bounds {
+    pub fn usual(like: Like, sessions: usize) -> Bounds {
         let disturbed_preemptions = if sessions < SESSIONS_MAX { 2 } else { 1 };
         Bounds {
-            faults: FaultKind::ALL.to_vec(),
+            like,
+            faults: FaultKind::of(like),
             preemptions: 2 * disturbed_preemptions,
             disturbed_preemptions,
             is_pruned: true,
@@ -82,7 +39,17 @@ impl Bounds {
 
     /// True if faults are tried only with each session on a node of its own.
     pub fn spreads_for_faults(&self, sessions: usize) -> bool {
-        self.is_pruned && sessions == SESSIONS_MAX
+        self.is_pruned && sessions == SESSIONS_MAX && self.like != Like::Innodb
+    }
+
+    fn nodes(&self) -> &'static [Slot] {
+        if self.like == Like::Innodb { &Slot::ALL[..1] } else { &Slot::ALL }
+    }
+
+    /// True if a run can only repeat one with other nodes. The leader is special only in a fault and in simultaneous steps.
+    pub(crate) fn is_mirrored(&self, schedule: &Schedule) -> bool {
+        let can_be_disturbed = schedule.preemptions <= self.disturbed_preemptions;
+        self.is_pruned && !can_be_disturbed && !schedule.takes_nodes_in_order()
     }
 
     pub(crate) fn allow(&self, schedule: &Schedule) -> bool {
@@ -104,8 +71,13 @@ pub(crate) struct PlannedFault {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Disturbance {
     /// This session sends its step at the same time.
-    Simultaneous(u8),
+    Simultaneous {
+        other: u8,
+        steps: [StepId; 2],
+    },
     Fault(PlannedFault),
+    /// With the key's position among those that expire.
+    Expiry(u8),
 }
 
 /// One choice of a finished run.
@@ -113,10 +85,16 @@ pub(crate) enum Disturbance {
 pub(crate) struct Turn {
     /// The session that has sent a step. `None` at the end of the run.
     pub chosen: Option<u8>,
-    /// The other sessions that could have.
-    pub others: Vec<u8>,
+    /// The number of that step in its session.
+    pub step: u16,
+    /// The steps that the other sessions could have sent.
+    pub others: Vec<StepId>,
     /// True if choosing one of the others is a preemption.
     pub continues: bool,
+    /// True if the step has never conflicted with one of another session.
+    pub is_private: bool,
+    /// If the step goes to the cache: some keys that have a time to live.
+    pub expiring: Vec<String>,
     /// The nodes of the sessions that wait for an answer.
     pub waiting_nodes: Vec<Slot>,
     /// True if the turn before was the same session's, and has succeeded without a write.
@@ -147,7 +125,9 @@ impl Schedule {
         let [_, second, third] = Slot::ALL;
         let mut placements = vec![Vec::new()];
         for _ in 0..sessions {
-            let extend = |nodes: &Vec<Slot>| Slot::ALL.map(|node| [&nodes[..], &[node]].concat());
+            let extend = |nodes: &Vec<Slot>| {
+                Vec::from_iter(bounds.nodes().iter().map(|node| [&nodes[..], &[*node]].concat()))
+            };
             placements = placements.iter().flat_map(extend).collect();
             if bounds.is_pruned {
                 // The two followers are alike.
@@ -158,6 +138,14 @@ impl Schedule {
         let begin =
             |nodes| Schedule { nodes, order: Vec::new(), disturbance: None, preemptions: 0, seed: None };
         placements.into_iter().map(begin).collect()
+    }
+
+    /// True if each session is on the node of an earlier one, or on the lowest free node.
+    fn takes_nodes_in_order(&self) -> bool {
+        let is_next = |(at, node): (usize, &Slot)| {
+            node.at() <= self.nodes[..at].iter().map(|it| it.at() + 1).max().unwrap_or(0)
+        };
+        self.nodes.iter().enumerate().all(is_next)
     }
 
     /// The session of this turn, if it need not be that of the turn before.
@@ -173,7 +161,7 @@ impl Schedule {
     }
 
     pub fn has_fault(&self) -> bool {
-        matches!(self.disturbance, Some((_, Disturbance::Fault(_))))
+        matches!(self.disturbance, Some((_, Disturbance::Fault(_) | Disturbance::Expiry(_))))
     }
 
     /// Schedules with a lower rank are tried first.
@@ -187,7 +175,8 @@ impl Schedule {
         let mut successors = Vec::new();
 
         for (at, turn) in turns.iter().enumerate().skip(self.order.len()) {
-            for other in &turn.others {
+            // A switch before a private step has the same outcome as one after it.
+            for (other, _) in turn.others.iter().filter(|_| !(turn.continues && turn.is_private)) {
                 let mut order = order_of(&turns[..at]);
                 order.push(*other);
                 let preemptions = self.preemptions + u8::from(turn.continues);
@@ -199,13 +188,29 @@ impl Schedule {
         }
 
         for (at, turn) in turns.iter().enumerate().skip(self.order.len().saturating_sub(1)) {
-            let pairs = turn.others.iter().copied().map(Disturbance::Simultaneous);
-            for disturbance in pairs.chain(self.faults(turn, bounds).into_iter().map(Disturbance::Fault)) {
+            for disturbance in self.disturbances(turn, bounds) {
                 let disturbance = Some((at, disturbance));
                 successors.push(Schedule { order: order_of(&turns[..=at]), disturbance, ..self.clone() });
             }
         }
         successors
+    }
+
+    fn disturbances(&self, turn: &Turn, bounds: &Bounds) -> Vec<Disturbance> {
+        let mut all = Vec::new();
+        if let Some(chosen) = turn.chosen {
+            let with = |other: &StepId| Disturbance::Simultaneous {
+                other: other.0,
+                steps: [(chosen, turn.step), *other],
+            };
+            all.extend(turn.others.iter().map(with));
+        }
+
+        all.extend(self.faults(turn, bounds).into_iter().map(Disturbance::Fault));
+        if bounds.faults.contains(&FaultKind::Expire) && (!bounds.is_pruned || self.takes_nodes_in_order()) {
+            all.extend((0..turn.expiring.len() as u8).map(Disturbance::Expiry));
+        }
+        all
     }
 
     fn faults(&self, turn: &Turn, bounds: &Bounds) -> Vec<PlannedFault> {
@@ -221,9 +226,9 @@ impl Schedule {
         }
 
         let mut faults = Vec::new();
-        for kind in bounds.faults.iter().copied() {
-            let mut nodes = Slot::ALL.map(Some).to_vec();
-            if kind == FaultKind::PowerOff {
+        for kind in bounds.faults.iter().copied().filter(|kind| *kind != FaultKind::Expire) {
+            let mut nodes = Vec::from_iter(bounds.nodes().iter().copied().map(Some));
+            if kind == FaultKind::PowerOff && nodes.len() > 1 {
                 nodes.push(None);
             }
             for node in nodes {
@@ -237,10 +242,15 @@ impl Schedule {
     /// False if the sessions should notice nothing, or the same as in another run.
     fn can_matter(&self, fault: &PlannedFault, turn: &Turn, bounds: &Bounds) -> bool {
         let hits = |node: Slot| fault.node.is_none_or(|target| target == node);
-        let Some(session) = turn.chosen else { return hits(LEADER) };
+        let Some(session) = turn.chosen else { return hits(LEADER) && fault.kind != FaultKind::Slow };
         let hits_own_node = hits(self.nodes[usize::from(session)]);
 
         match fault.moment {
+            // The commit must get its majority at once, and another session must read on the slow node.
+            moment if fault.kind == FaultKind::Slow => {
+                let has_reader = self.nodes.iter().copied().any(hits);
+                moment.is_none() && turn.entries > 0 && has_reader && !hits_own_node && !hits(LEADER)
+            }
             Some(Moment::BeforeReply) => turn.has_written && hits_own_node && fault.kind.ends_process(),
             Some(_) => hits(LEADER) || hits_own_node,
             // That ends all sessions, so only the writes before it count.

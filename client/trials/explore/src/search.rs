@@ -1,17 +1,20 @@
 //! Tries all schedules within the bounds, in batches that the threads share.
 
+use crate::dependence::Dependences;
 use crate::difference::answer_text;
+use crate::errors::{self, ErrorTally};
+use crate::faults::FaultKind;
 use crate::finding::{Cause, Finding};
-use crate::interleave;
+use crate::interleave::{self, Course, Pruning};
 use crate::outcome::Outcome;
-use crate::schedule::{Bounds, Schedule};
+use crate::schedule::{Bounds, Disturbance, Schedule};
 use crate::serial::{Comparison, SerialRuns};
 use crate::sessions::Sessions;
 use plait_play::scenario::{Draws, Recording, Simulator};
 use plait_scenario::Event;
 use plait_words::fail::{Fail, Res};
 use plait_words::text::{count, span};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::{Duration, Instant};
@@ -52,6 +55,9 @@ pub struct Exploration {
     pub runs_with_fault: u64,
     /// True if the bounds on preemptions have left out a schedule.
     pub is_bounded: bool,
+    pub errors: ErrorTally,
+    /// The keys that had a time to live before a step of the cache.
+    pub expiring_keys: BTreeSet<String>,
 }
 
 /// The result of one run.
@@ -61,12 +67,16 @@ struct Attempt {
     successors: Vec<Schedule>,
     /// For each session that has failed, its line and its answer.
     failures: Vec<Option<String>>,
+    errors: ErrorTally,
+    dependences: Dependences,
+    expiring_keys: Vec<String>,
 }
 
 pub(crate) struct Search<'a> {
-    simulator: &'a Simulator,
+    simulator: Simulator,
     sessions: &'a Arc<Sessions>,
     bounds: Bounds,
+    pruning: Pruning,
     serial_runs: SerialRuns,
     observer: &'a dyn Observer,
 }
@@ -87,26 +97,23 @@ fn need_working_checks(recording: &Recording) -> Res<()> {
 
 impl<'a> Search<'a> {
     pub fn new(
-        simulator: &'a Simulator,
+        simulator: Simulator,
         sessions: &'a Arc<Sessions>,
         bounds: Bounds,
+        pruning: Pruning,
         observer: &'a dyn Observer,
     ) -> Search<'a> {
         let serial_runs = SerialRuns::new(simulator.clone(), sessions.clone());
-        Search { simulator, sessions, bounds, serial_runs, observer }
+        Search { simulator, sessions, bounds, pruning, serial_runs, observer }
     }
 
-    /// Makes a run, and returns it with its successors, or with the reason why it could not go on.
-    pub fn run(&self, schedule: &Schedule) -> Res<(Recording, Res<Vec<Schedule>>)> {
-        let sessions = self.sessions.clone();
-        let own = schedule.clone();
-        let is_pruned = self.bounds.is_pruned;
-        let (turns, recording) = self.simulator.run(Draws::default(), async move |runner| {
-            Ok(interleave::run(runner, &sessions, &own, is_pruned).await)
+    /// Makes a run, and returns it with its course, or with the reason why it could not go on.
+    pub fn run(&self, schedule: &Schedule) -> Res<(Recording, Res<Course>)> {
+        let (sessions, own, pruning) = (self.sessions.clone(), schedule.clone(), self.pruning.clone());
+        let (course, recording) = self.simulator.run(Draws::default(), async move |runner| {
+            Ok(interleave::run(runner, &sessions, &own, &pruning).await)
         })?;
-
-        let turns = turns.unwrap_or(Ok(Vec::new()));
-        Ok((recording, turns.map(|turns| schedule.successors(&turns, &self.bounds))))
+        Ok((recording, course.unwrap_or(Ok(Course::default()))))
     }
 
     pub fn verdict(&self, recording: Recording) -> Res<SearchVerdict> {
@@ -115,8 +122,21 @@ impl<'a> Search<'a> {
             _ => None,
         });
 
+        // A fault may end any session.
+        let has_fault = recording.history.iter().any(|event| matches!(event, Event::Command(_)));
+        let forbidden = self.sessions.scenario.forbidden_error(&recording.history).filter(|_| !has_fault);
+
         let (cause, sentence) = if let Some(violation) = &recording.violation {
             (Cause::Plait, Finding::blame_plait(violation))
+        } else if let Some((step, answer, rule)) = forbidden {
+            let error = if answer.is_deadlock() { "a deadlock".to_owned() } else { answer.to_string() };
+            (
+                Cause::Error,
+                format!(
+                    "The step of {} in line {} ends with {error}, and there must be {rule}.",
+                    step.session, step.place.line
+                ),
+            )
         } else if let Some((step, answer, mismatch)) = failed_check {
             let expected = mismatch.expected.replace('\n', " ");
             let line = step.place.line;
@@ -137,8 +157,8 @@ impl<'a> Search<'a> {
     }
 
     fn attempt(&self, schedule: &Schedule) -> Res<Attempt> {
-        let (recording, successors) = self.run(schedule)?;
-        let successors = successors?;
+        let (recording, course) = self.run(schedule)?;
+        let Course { turns, executed } = course?;
         self.observer.ran(&recording);
         if schedule.order.is_empty() {
             need_working_checks(&recording)?;
@@ -152,7 +172,39 @@ impl<'a> Search<'a> {
             failures
                 .push(outcome.failure.as_ref().map(|it| format!("line {} gets {}", line(), it.explained())));
         }
-        Ok(Attempt { verdict: self.verdict(recording)?, successors, failures })
+
+        let is_learning = matches!(self.pruning, Pruning::ByRuns(_)) && !schedule.has_fault();
+        let mistake = errors::mistake(self.sessions, &recording.history).filter(|_| !schedule.has_fault());
+        Ok(Attempt {
+            successors: schedule.successors(&turns, &self.bounds),
+            failures,
+            errors: ErrorTally::of_run(&recording.history, schedule.has_fault()),
+            dependences: if is_learning {
+                Dependences::of(self.sessions, &executed)
+            } else {
+                Dependences::default()
+            },
+            expiring_keys: turns.into_iter().flat_map(|turn| turn.expiring).collect(),
+            verdict: match (self.verdict(recording)?, mistake) {
+                (SearchVerdict::Invalid(finding), _) if finding.cause == Cause::Plait => {
+                    SearchVerdict::Invalid(finding)
+                }
+                (_, Some(why)) => SearchVerdict::Unknown(why),
+                (verdict, None) => verdict,
+            },
+        })
+    }
+
+    /// Makes a finding's run again after a whole set-up, as its saved scenario will. Its ids and times then repeat.
+    fn with_set_up(&self, schedule: &Schedule, finding: Finding) -> Finding {
+        let Some(simulator) = self.simulator.with_set_up() else { return finding };
+        let search =
+            Search::new(simulator, self.sessions, self.bounds.clone(), self.pruning.clone(), self.observer);
+
+        match search.run(schedule).and_then(|(recording, _)| search.verdict(recording)) {
+            Ok(SearchVerdict::Invalid(again)) => again,
+            _ => finding,
+        }
     }
 
     /// The attempts of the batch's first schedules, in order. They end early after a finding, or once `may_go_on` is false.
@@ -198,6 +250,12 @@ impl<'a> Search<'a> {
 struct Frontier(BTreeMap<(bool, bool, u8), VecDeque<Schedule>>);
 
 impl Frontier {
+    fn first(sessions: &Sessions, bounds: &Bounds) -> Frontier {
+        let mut frontier = Frontier::default();
+        Schedule::first(sessions.all.len(), bounds).into_iter().for_each(|schedule| frontier.push(schedule));
+        frontier
+    }
+
     fn push(&mut self, schedule: Schedule) {
         self.0.entry(schedule.rank()).or_default().push_back(schedule);
     }
@@ -206,9 +264,15 @@ impl Frontier {
         self.0.values().map(VecDeque::len).sum()
     }
 
-    fn take_batch(&mut self) -> Vec<Schedule> {
-        let Some(lowest) = self.0.values_mut().find(|queue| !queue.is_empty()) else { return Vec::new() };
-        lowest.drain(..lowest.len().min(BATCH_MAX)).collect()
+    /// Takes some schedules of the lowest rank, and drops those among them that are not needed.
+    fn take_batch(&mut self, is_needed: impl Fn(&Schedule) -> bool) -> Vec<Schedule> {
+        let mut batch = Vec::new();
+        while batch.is_empty()
+            && let Some(lowest) = self.0.values_mut().find(|queue| !queue.is_empty())
+        {
+            batch.extend(lowest.drain(..lowest.len().min(BATCH_MAX)).filter(&is_needed));
+        }
+        batch
     }
 }
 
@@ -219,6 +283,115 @@ fn cut_short(cause: &str, left: usize) -> SearchVerdict {
     ))
 }
 
+/// The state of a search between its batches.
+struct Explorer<'a> {
+    search: Search<'a>,
+    frontier: Frontier,
+    known: Dependences,
+    /// For each session that has never succeeded, its first failure.
+    unproven: Option<Vec<Option<String>>>,
+    result: Exploration,
+}
+
+impl Explorer<'_> {
+    fn next_batch(&mut self) -> Vec<Schedule> {
+        let Search { sessions, bounds, .. } = &self.search;
+        self.frontier.take_batch(|schedule| match schedule.disturbance {
+            Some((_, Disturbance::Simultaneous { steps, .. })) if bounds.is_pruned => {
+                self.known.can_race(sessions, steps)
+            }
+            _ => true,
+        })
+    }
+
+    /// The verdict if a session has failed in all runs so far.
+    fn never_succeeded(&self) -> Option<SearchVerdict> {
+        let mut failures = self.search.sessions.names().into_iter().zip(self.unproven.iter().flatten());
+        let (name, failure) = failures.find_map(|(name, failure)| Some((name, failure.as_ref()?)))?;
+        Some(SearchVerdict::Unknown(format!(
+            "{name} never succeeds, so the search has shown nothing. Correct it: {failure}"
+        )))
+    }
+
+    /// Returns true if the run has shown that a step needs a turn of its own.
+    fn take(&mut self, schedule: &Schedule, attempt: Attempt) -> bool {
+        self.result.runs += 1;
+        self.result.runs_with_fault += u64::from(schedule.has_fault());
+        self.result.errors.add(attempt.errors);
+        self.result.expiring_keys.extend(attempt.expiring_keys);
+        self.result.verdict = match attempt.verdict {
+            SearchVerdict::Invalid(finding) => {
+                SearchVerdict::Invalid(self.search.with_set_up(schedule, finding))
+            }
+            verdict => verdict,
+        };
+
+        let unproven = self.unproven.get_or_insert_with(|| attempt.failures.clone());
+        for (first, failure) in unproven.iter_mut().zip(attempt.failures) {
+            first.take_if(|_| failure.is_none());
+        }
+
+        let bounds = &self.search.bounds;
+        for successor in attempt.successors {
+            if !bounds.allow(&successor) {
+                self.result.is_bounded = true;
+            } else if !bounds.is_mirrored(&successor) {
+                self.frontier.push(successor);
+            }
+        }
+        self.known.learn(attempt.dependences)
+    }
+
+    /// The schedules that are left count the turns of an older pruning, so they are dropped.
+    fn begin_again(&mut self) {
+        self.search.pruning = Pruning::ByRuns(Arc::new(self.known.clone()));
+        self.frontier = Frontier::first(self.search.sessions, &self.search.bounds);
+    }
+
+    /// Returns the verdict, unless the last run has given it.
+    fn run(&mut self, limits: Limits) -> Res<Option<SearchVerdict>> {
+        let began = Instant::now();
+        loop {
+            let batch = self.next_batch();
+            if batch.first().is_none_or(Schedule::has_fault)
+                && let Some(verdict) = self.never_succeeded()
+            {
+                return Ok(Some(verdict));
+            }
+            if batch.is_empty() {
+                return Ok(None);
+            }
+
+            let may_go_on = |begun: usize| {
+                let left = self.frontier.len() + batch.len() - begun;
+                self.search.observer.progress(self.result.runs + begun as u64, left as u64);
+                began.elapsed() < limits.time
+            };
+            let attempts = self.search.attempts(&batch, limits.threads, &may_go_on);
+            let untried = batch.len() - attempts.len();
+
+            let mut has_learned = false;
+            for (schedule, attempt) in batch.iter().zip(attempts) {
+                has_learned |= self.take(schedule, attempt?);
+                if !matches!(self.result.verdict, SearchVerdict::Valid) {
+                    return Ok(None);
+                }
+            }
+
+            if untried > 0 {
+                let cause = format!("The time of {} is up", span(limits.time));
+                return Ok(Some(cut_short(&cause, self.frontier.len() + untried)));
+            }
+            if self.frontier.len() > QUEUED_MAX {
+                return Ok(Some(cut_short("The search is too large", self.frontier.len())));
+            }
+            if has_learned {
+                self.begin_again();
+            }
+        }
+    }
+}
+
 pub fn explore(
     simulator: &Simulator,
     sessions: &Arc<Sessions>,
@@ -226,68 +399,29 @@ pub fn explore(
     limits: Limits,
     observer: &dyn Observer,
 ) -> Res<Exploration> {
-    let began = Instant::now();
-    let search = Search::new(simulator, sessions, bounds.clone(), observer);
-    let mut result =
-        Exploration { verdict: SearchVerdict::Valid, runs: 0, runs_with_fault: 0, is_bounded: false };
-    let mut frontier = Frontier::default();
-    Schedule::first(sessions.all.len(), bounds).into_iter().for_each(|schedule| frontier.push(schedule));
-    // For each session that has never succeeded, its first failure.
-    let mut unproven: Option<Vec<Option<String>>> = None;
+    let simulator = simulator.after_set_up(&sessions.scenario, sessions.must_be_serial())?;
+    let pruning = if bounds.is_pruned { Pruning::ByRuns(Arc::default()) } else { Pruning::None };
 
-    loop {
-        let batch = frontier.take_batch();
-        if batch.first().is_none_or(Schedule::has_fault) {
-            let mut failures = sessions.names().into_iter().zip(unproven.iter().flatten());
-            if let Some((name, failure)) =
-                failures.find_map(|(name, failure)| Some((name, failure.as_ref()?)))
-            {
-                let why =
-                    format!("{name} never succeeds, so the search has shown nothing. Correct it: {failure}");
-                return Ok(Exploration { verdict: SearchVerdict::Unknown(why), ..result });
-            }
-        }
-        if batch.is_empty() {
-            return Ok(result);
-        }
+    // No serial run has an expiry, so each run with one would differ from them all.
+    let mut bounds = bounds.clone();
+    bounds.faults.retain(|kind| *kind != FaultKind::Expire || !sessions.must_be_serial());
 
-        let may_go_on = |begun: usize| {
-            observer.progress(result.runs + begun as u64, (frontier.len() + batch.len() - begun) as u64);
-            began.elapsed() < limits.time
-        };
-        let attempts = search.attempts(&batch, limits.threads, &may_go_on);
-        let untried = batch.len() - attempts.len();
-
-        for attempt in attempts {
-            let Attempt { verdict, successors, failures } = attempt?;
-            result.runs += 1;
-            result.runs_with_fault += u64::from(batch[0].has_fault());
-            if !matches!(verdict, SearchVerdict::Valid) {
-                return Ok(Exploration { verdict, ..result });
-            }
-
-            for (first, failure) in unproven.get_or_insert_with(|| failures.clone()).iter_mut().zip(failures)
-            {
-                first.take_if(|_| failure.is_none());
-            }
-            for successor in successors {
-                if bounds.allow(&successor) {
-                    frontier.push(successor);
-                } else {
-                    result.is_bounded = true;
-                }
-            }
-        }
-
-        if untried > 0 {
-            let cause = format!("The time of {} is up", span(limits.time));
-            return Ok(Exploration { verdict: cut_short(&cause, frontier.len() + untried), ..result });
-        }
-        if frontier.len() > QUEUED_MAX {
-            return Ok(Exploration {
-                verdict: cut_short("The search is too large", frontier.len()),
-                ..result
-            });
-        }
+    let mut explorer = Explorer {
+        frontier: Frontier::first(sessions, &bounds),
+        search: Search::new(simulator, sessions, bounds, pruning, observer),
+        known: Dependences::default(),
+        unproven: None,
+        result: Exploration {
+            verdict: SearchVerdict::Valid,
+            runs: 0,
+            runs_with_fault: 0,
+            is_bounded: false,
+            errors: ErrorTally::default(),
+            expiring_keys: BTreeSet::new(),
+        },
+    };
+    if let Some(verdict) = explorer.run(limits)? {
+        explorer.result.verdict = verdict;
     }
+    Ok(explorer.result)
 }

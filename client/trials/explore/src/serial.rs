@@ -58,10 +58,10 @@ impl SerialRuns {
         SerialRuns { simulator, sessions, known: Mutex::default(), order_dependences: Mutex::default() }
     }
 
-    fn make(&self, order: &Order, nodes: Vec<Slot>, draws: Draws) -> Res<Outcome> {
+    fn make(&self, simulator: &Simulator, order: &Order, nodes: Vec<Slot>, draws: Draws) -> Res<Outcome> {
         let sessions = self.sessions.clone();
         let order = order.clone();
-        let (_, recording) = self.simulator.run(draws, async move |runner| {
+        let (_, recording) = simulator.run(draws, async move |runner| {
             runner.set_up(&sessions.scenario).await?;
             for session in order {
                 let steps = sessions.all[session].steps.iter().map(|step| step.placed[nodes[session].at()].clone());
@@ -86,7 +86,12 @@ impl SerialRuns {
     fn with_own_draws(&self, order: &Order) -> Res<Arc<Outcome>> {
         let mut known = self.known.lock().expect("the panic of a run is caught");
         if !known.contains_key(order) {
-            let outcome = self.make(order, vec![Slot::ALL[0]; self.sessions.all.len()], Draws::default())?;
+            let outcome = self.make(
+                &self.simulator,
+                order,
+                vec![Slot::ALL[0]; self.sessions.all.len()],
+                Draws::default(),
+            )?;
             known.insert(order.clone(), Arc::new(outcome));
         }
         Ok(known[order].clone())
@@ -104,8 +109,11 @@ impl SerialRuns {
             return Ok(part.clone());
         }
 
+        // The set-up gets made-up times too.
+        let simulator = self.simulator.with_set_up().unwrap_or_else(|| self.simulator.clone());
         let make = |values: MadeUp| {
-            self.make(order, vec![Slot::ALL[0]; names.len()], values.draws()).map(|outcome| (values, outcome))
+            self.make(&simulator, order, vec![Slot::ALL[0]; names.len()], values.draws())
+                .map(|outcome| (values, outcome))
         };
         let [first, second] = explored.ascending();
         let part = order_dependence(&names, &[make(explored)?, make(first)?, make(second)?]);
@@ -137,7 +145,7 @@ impl SerialRuns {
             run.sessions.iter().map(|session| session.node.unwrap_or(Slot::ALL[0])).collect();
         let mut misses = Vec::new();
         for (_, order) in candidates {
-            let serial = self.make(&order, nodes.clone(), recording.draws.replayed())?;
+            let serial = self.make(&self.simulator, &order, nodes.clone(), recording.draws.replayed())?;
             let found = differences(&run, &order, &serial);
             let is_complete = order.iter().all(|session| run.sessions[*session].failure.is_none());
 

@@ -1,18 +1,28 @@
 //! The part of a scenario that is explored: its sessions, without their order, nodes, faults and answers.
 
+use crate::dependence::StepId;
 use plait_scenario::{Call, Expected, Placement, Scenario, Service, Step};
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
 use std::sync::Arc;
 
 pub(crate) const SESSIONS_MAX: usize = 3;
-const STEPS_MAX: usize = 30;
+const STEPS_MAX: usize = 500;
 
 pub(crate) struct SessionStep {
     /// The step as it is sent to each node.
     pub placed: [Arc<Step>; 3],
     /// True if no other session can notice it, unless it ends an open transaction.
     pub is_local: bool,
+    /// True if it does several things, between which another session could come.
+    pub is_compound: bool,
+    pub may_end_transaction: bool,
+}
+
+impl SessionStep {
+    pub fn service(&self) -> Service {
+        self.placed[0].service
+    }
 }
 
 pub(crate) struct Session {
@@ -58,6 +68,23 @@ fn is_local(step: &Step, is_queuing: &mut bool) -> bool {
     is_local
 }
 
+fn is_compound(step: &Step) -> bool {
+    match step.service {
+        Service::Sql => {
+            step.has_keyword("CALL")
+                || step.keywords().iter().filter(|it| !is_local_statement(it)).count() > 1
+        }
+        Service::Cache | Service::Files => step.calls.len() > 1,
+    }
+}
+
+/// False if a transaction that is open before and after this step is surely the same one.
+fn may_end_transaction(step: &Step) -> bool {
+    const WITHIN: [&str; 9] =
+        ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "DO", "SAVEPOINT", "RELEASE"];
+    step.service == Service::Sql && !step.keywords().iter().all(|words| WITHIN.contains(&&*words[0]))
+}
+
 fn session(scenario: &Scenario, name: &str) -> Res<Session> {
     let mut written: Vec<&Arc<Step>> = scenario.steps().filter(|step| step.session == name).collect();
     while written.pop_if(|step| step.is_quit()).is_some() {}
@@ -74,7 +101,12 @@ fn session(scenario: &Scenario, name: &str) -> Res<Session> {
             let placement = Some(Placement::Node(node));
             Arc::new(Step { placement, expected: Expected::default(), ..Step::clone(step) })
         };
-        steps.push(SessionStep { placed: Slot::ALL.map(place), is_local: is_local(step, &mut is_queuing) });
+        steps.push(SessionStep {
+            placed: Slot::ALL.map(place),
+            is_local: is_local(step, &mut is_queuing),
+            is_compound: is_compound(step),
+            may_end_transaction: may_end_transaction(step),
+        });
     }
     Ok(Session { name: name.to_owned(), steps })
 }
@@ -106,20 +138,17 @@ impl Sessions {
         Ok(Sessions { scenario, all })
     }
 
+    pub(crate) fn step(&self, (session, step): StepId) -> &SessionStep {
+        &self.all[usize::from(session)].steps[usize::from(step)]
+    }
+
     pub fn names(&self) -> Vec<&str> {
         self.all.iter().map(|session| session.name.as_str()).collect()
     }
 
     /// The lines of the steps that do several things which another session could come between.
     pub fn compound_lines(&self) -> Vec<usize> {
-        let is_compound = |step: &&Arc<Step>| match step.service {
-            Service::Sql => {
-                step.has_keyword("CALL")
-                    || step.keywords().iter().filter(|it| !is_local_statement(it)).count() > 1
-            }
-            Service::Cache | Service::Files => step.calls.len() > 1,
-        };
-        self.scenario.steps().filter(is_compound).map(|step| step.place.line).collect()
+        self.scenario.steps().filter(|step| is_compound(step)).map(|step| step.place.line).collect()
     }
 
     /// True if each run must equal a serial one.

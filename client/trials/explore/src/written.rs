@@ -15,8 +15,8 @@ pub struct WrittenRun {
 
 impl WrittenRun {
     /// Compares a history with its expected answers.
-    pub fn of(history: Vec<Event>) -> WrittenRun {
-        WrittenRun { mismatch: history.iter().find_map(Event::mismatch), history }
+    pub fn of(scenario: &Scenario, history: Vec<Event>) -> WrittenRun {
+        WrittenRun { mismatch: scenario.mismatch(&history), history }
     }
 }
 
@@ -38,7 +38,7 @@ pub fn run_as_written(
     let own = scenario.clone();
     let (_, recording) = simulator
         .run(Draws::default(), async move |runner| runner.run(&own, on_mismatch, &|_, _| {}).await)?;
-    let mut run = WrittenRun::of(recording.history.clone());
+    let mut run = WrittenRun::of(scenario, recording.history.clone());
 
     if let Some(violation) = &recording.violation {
         let place = run.history.last().map_or(scenario.items[0].place(), Event::place);

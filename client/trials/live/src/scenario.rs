@@ -1,12 +1,15 @@
 //! Runs a scenario on a private cluster of real processes.
 //!
 //! `support` refuses what that cluster can't do, before it starts. `driver` gives the runner its connections, and `cluster` its faults.
+//! For `--like innodb`, `single` takes the place of the cluster.
 
 mod client;
 mod cluster;
 mod driver;
 mod files;
 mod relay;
+mod servers;
+mod single;
 mod support;
 
 use cluster::LiveCluster;
@@ -16,7 +19,9 @@ use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::{owner, up};
 use plait_control::ports::ANY_BASE;
-use plait_scenario::{Event, OnMismatch, Runner, Scenario, Service, Step};
+use plait_scenario::{Event, Like, OnMismatch, Runner, Scenario, Service, Step};
+use servers::Servers;
+use single::{MachineSettings, OneMachine};
 use tokio::task::LocalSet;
 
 /// The first step, set-up or check that uses a service.
@@ -25,30 +30,60 @@ fn first_use(scenario: &Scenario, service: Service) -> Option<&Step> {
     steps.find(|step| step.service == service && !step.is_quit()).map(|step| &**step)
 }
 
-async fn follow(ctx: &Context, scenario: &Scenario, on_mismatch: OnMismatch) -> Res<Vec<Event>> {
-    let mut services = vec![Service::Sql, Service::Cache, Service::Files];
-    services.retain(|service| first_use(scenario, *service).is_some());
-
-    let mut runner = Runner::new(LiveDriver::new(LiveCluster::led_by_n1(ctx, services).await?));
+async fn follow(servers: Servers, scenario: &Scenario, on_mismatch: OnMismatch) -> Res<Vec<Event>> {
+    let mut runner = Runner::new(LiveDriver::new(servers, scenario.passed_variables()));
     runner.run(scenario, on_mismatch, &|_, _| {}).await?;
 
-    if chains_agree(&runner.driver.cluster.states().await?.accounts) == Some(false) {
+    if let Servers::Cluster(cluster) = &runner.driver.servers
+        && chains_agree(&cluster.states().await?.accounts) == Some(false)
+    {
         return Err(Fail::bug("the nodes have different data", "their hashes differ at the same seqno"));
     }
     Ok(runner.take_history())
 }
 
+fn used_services(scenario: &Scenario) -> Vec<Service> {
+    [Service::Sql, Service::Cache, Service::Files]
+        .into_iter()
+        .filter(|it| first_use(scenario, *it).is_some())
+        .collect()
+}
+
+async fn start_cluster(
+    ctx: &Context,
+    scenario: &Scenario,
+    overrides: &[String],
+    real: &[Service],
+) -> Res<()> {
+    let set = support::settings(&ctx.place, scenario, overrides, real)?;
+    let options = up::Options { port_base: Some(ANY_BASE), timing_scale: None, set };
+    Box::pin(up::up(ctx, &options, None)).await?.out.map_or(Ok(()), Err)
+}
+
 /// Returns the run's history. `overrides` are settings that come after the scenario's own, such as `real=sql`.
 pub async fn run(scenario: &Scenario, overrides: &[String], on_mismatch: OnMismatch) -> Res<Vec<Event>> {
-    let real = support::real_services(overrides)?;
+    let overrides = support::with_real_services(scenario, overrides)?;
+    let real = support::real_services(&overrides)?;
     support::check_items(scenario, &real)?;
+    let machine = (scenario.like == Some(Like::Innodb))
+        .then(|| MachineSettings::of(scenario, &overrides))
+        .transpose()?;
 
     let work = async |ctx: &Context| {
-        let set = support::settings(&ctx.place, scenario, overrides, &real)?;
-        let options = up::Options { port_base: Some(ANY_BASE), timing_scale: None, set };
-        Box::pin(up::up(ctx, &options, None)).await?.out.map_or(Ok(()), Err)?;
+        if machine.is_none() {
+            start_cluster(ctx, scenario, &overrides, &real).await?;
+        }
 
-        LocalSet::new().run_until(ctx.unless_cancelled(follow(ctx, scenario, on_mismatch))).await
+        let run = async {
+            let servers = match machine {
+                Some(settings) => {
+                    Servers::Single(Box::pin(OneMachine::start(ctx, scenario, settings)).await?)
+                }
+                None => Servers::Cluster(LiveCluster::led_by_n1(ctx, used_services(scenario)).await?),
+            };
+            follow(servers, scenario, on_mismatch).await
+        };
+        LocalSet::new().run_until(ctx.unless_cancelled(run)).await
     };
 
     let ctx = Context::new(owner::private_place()?, None);

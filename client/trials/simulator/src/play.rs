@@ -36,5 +36,9 @@ impl Host for Tabs {
 }
 
 pub fn play(args: &Args, json: bool) -> ExitCode {
-    serve::<Tabs>(args, json, |file| run_of_scenario(files::read(Path::new(file))?))
+    serve::<Tabs>(args, json, |file| {
+        let mut scenario = files::read(Path::new(file))?;
+        scenario.like = args.like.or(scenario.like);
+        run_of_scenario(scenario)
+    })
 }

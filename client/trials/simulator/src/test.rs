@@ -4,13 +4,15 @@ mod exploring;
 pub(crate) mod files;
 mod live;
 mod results;
+mod servers;
+mod verdict;
 
 use crate::cli::{Usage, find_bug};
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Fail, Res};
 use plait_explore::{WrittenRun, run_as_written};
 use plait_play::scenario::Simulator;
-use plait_scenario::{OnMismatch, Scenario};
+use plait_scenario::{Forbidden, Like, OnMismatch, Scenario};
 use plait_world::zoo::{self, Bug};
 use results::{FileResult, Results};
 use std::path::Path;
@@ -21,6 +23,26 @@ use std::time::Instant;
 /// A written answer can change how long the runner waits, and so a later answer. The file is run until that ends.
 const UPDATES_MAX: usize = 6;
 
+fn forbidden(args: &Args) -> Res<Vec<Forbidden>> {
+    args.forbid.iter().map(|word| Forbidden::parse(word.trim())).collect()
+}
+
+/// Adds the options of the command line, which override the file's.
+fn with_options(mut scenario: Scenario, args: &Args) -> Res<Scenario> {
+    scenario.like = args.like.or(scenario.like);
+    scenario.forbidden.extend(forbidden(args)?);
+
+    let like = scenario.like.unwrap_or(Like::Plait);
+    match args.settings().iter().find(|it| like.decides(it.split('=').next().unwrap_or_default().trim())) {
+        Some(setting) => Err(Fail::usage(
+            format!("`{setting}` has no effect on {like}"),
+            "it is a setting of Plait's own services",
+        )
+        .next("leave it out, or use --like plait")),
+        None => Ok(scenario),
+    }
+}
+
 fn run_once(
     args: &Args,
     bug: Option<Bug>,
@@ -28,7 +50,8 @@ fn run_once(
     on_mismatch: OnMismatch,
 ) -> Res<WrittenRun> {
     if args.is_live() {
-        return live::run(scenario, &args.settings(), on_mismatch).map(WrittenRun::of);
+        return live::run(scenario, &args.settings(), on_mismatch)
+            .map(|history| WrittenRun::of(scenario, history));
     }
     run_as_written(&Simulator::new(scenario, &args.settings(), bug)?, scenario, on_mismatch)
 }
@@ -41,7 +64,7 @@ fn update(args: &Args, bug: Option<Bug>, path: &Path, old: &Arc<Scenario>) -> Re
         if text == scenario.text {
             break;
         }
-        scenario = Arc::new(files::parse(path, &text)?);
+        scenario = Arc::new(with_options(files::parse(path, &text)?, args)?);
         run = run_once(args, bug, &scenario, OnMismatch::Continue)?;
     }
 
@@ -53,21 +76,23 @@ fn update(args: &Args, bug: Option<Bug>, path: &Path, old: &Arc<Scenario>) -> Re
 }
 
 fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> Res<FileResult> {
-    let scenario = Arc::new(files::read(path)?);
-    if args.explore {
-        exploring::explore(args, bug, path, scenario, finding_name)
+    let scenario = Arc::new(with_options(files::read(path)?, args)?);
+    let result = if args.explore {
+        exploring::explore(args, bug, path, &scenario, finding_name)?
     } else if args.update {
-        update(args, bug, path, &scenario)
+        update(args, bug, path, &scenario)?
     } else {
-        Ok(FileResult::of_run(path, run_once(args, bug, &scenario, OnMismatch::Stop)?.mismatch, false))
-    }
+        servers::run_on_each(args, &scenario, |scenario| run_once(args, bug, scenario, OnMismatch::Stop))?
+    };
+    Ok(result.with_notes(&scenario.notes))
 }
 
 fn test_all(args: &Args, results: &mut Results) -> Res<()> {
     let bug = args.bug.as_deref().map(find_bug).transpose();
     let bug = bug.map_err(|Usage(why)| Fail::usage("no bug is planted", why).next("plait chaos list"))?;
     zoo::release(bug);
-    exploring::faults(args)?;
+    exploring::faults(args, args.like.unwrap_or(Like::Galera))?;
+    forbidden(args)?;
 
     let paths = files::find(&args.files)?;
     for (path, finding_name) in paths.iter().zip(files::distinct_names(&paths)) {

@@ -153,6 +153,10 @@ impl Binder<'_, '_> {
     pub(super) fn query_for(&mut self, query: &ast::Query, used: Used) -> Result<Query, Error> {
         let tail = Tail { used, ..tail_of(query)? };
         self.needs.nowait |= query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::Nowait));
+        if query.locks.len() > 1 && query.locks.iter().any(|clause| clause.of.is_none()) {
+            let why = "A table appears in multiple locking clauses; give each clause its own tables with OF.";
+            return refuse(3569, "HY000", why);
+        }
         for clause in &query.locks {
             let shares = clause.lock_type == ast::LockType::Share && self.needs.locking != Locking::ForUpdate;
             self.needs.locking = if shares { Locking::ForShare } else { Locking::ForUpdate };

@@ -189,7 +189,7 @@ impl Session {
             || zoo::on(Bug::WaiterTakenForVictim) && local.queues.waits(ctx.connection)
         {
             rare::mark(Site::DeadlockLost);
-            return ControlFlow::Break(self.failed(job, working, Error::Deadlock, store));
+            return ControlFlow::Break(self.lose_deadlock(job, working, store, ctx));
         }
         let nowait = working.work.is_nowait();
         let (what, wait) = if local.queues.waits_for_table(ctx.connection) {

@@ -7,6 +7,7 @@
 //! refused at once. Other nodes wait only for some locks (`row_queues`), and certification finds the other conflicts.
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
+pub(crate) mod deadlock;
 mod granted;
 mod ranges;
 pub(crate) mod report;
@@ -19,7 +20,7 @@ use plait_base::{Mono, Seqno, Wall};
 use plait_store::key::{self, Key};
 use plait_store::txn::locks::{KeyRange, KeySpace, LockRequest, Undone, Wanted};
 use plait_store::zoo::Bug;
-use plait_store::{LockMode, Store, TableId, Txn, zoo};
+use plait_store::{ApplierLock, LockMode, Store, TableId, Txn, zoo};
 use report::{LockCounters, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,6 +41,10 @@ pub struct RowLockTable {
     losers: BTreeMap<u64, (u64, bool)>,
     /// Sessions that can continue.
     called: Vec<u64>,
+    /// The waits of the newest cycle, beginning with that of its victim.
+    latest_deadlock: Vec<deadlock::Link>,
+    /// True if a holder of a shared lock stands in line for an exclusive one, as in MariaDB. That is a deadlock if anybody waits.
+    pub queues_upgrades: bool,
     /// This node's part in the queues of the whole cluster.
     pub cluster: Member,
 }
@@ -65,6 +70,12 @@ pub(crate) struct Needed {
     space: KeySpace,
     key: Key,
     mode: LockMode,
+}
+
+impl Needed {
+    pub fn lock(&self) -> (KeySpace, &[u8], LockMode) {
+        (self.space, &self.key, self.mode)
+    }
 }
 
 #[derive(Debug)]
@@ -175,7 +186,9 @@ impl RowLockTable {
     /// and so does a holder that wants a stronger mode.
     fn ahead(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
         let line = self.lines.get(&(space, key.clone()));
-        let line = line.filter(|_| mode != LockMode::Insert && !self.granted.holds(me, space, key));
+        let only_exclusive = self.queues_upgrades && mode.is_exclusive();
+        let line =
+            line.filter(|_| mode != LockMode::Insert && !self.granted.holds(me, space, key, only_exclusive));
         line.into_iter().flatten().copied().take_while(move |other| *other != me).filter(move |other| {
             let Waiter { needed, state, .. } = &self.waiting[other];
             *state != State::Victim && needed.mode != LockMode::Insert && !needed.mode.allows(mode)
@@ -226,6 +239,7 @@ impl RowLockTable {
             // The cycle begins with `me`, which loses if it is as light as any other.
             let at = (0..cycle.len()).min_by_key(|at| weight(&cycle[*at])).expect("a cycle has sessions");
             let (victim, winner) = (cycle[at], cycle[(at + 1) % cycle.len()]);
+            self.note_deadlock(&[&cycle[at..], &cycle[..at]].concat());
             self.losers.values_mut().filter(|it| it.0 == victim).for_each(|it| it.0 = winner);
             self.losers.insert(victim, (winner, false));
             self.waiting.get_mut(&victim).expect("all in a cycle wait").state = State::Victim;
@@ -332,6 +346,13 @@ impl RowLockTable {
     pub(crate) fn is_taken(&self, me: u64, table: TableId, key: &[u8], mode: LockMode) -> bool {
         self.blockers(me, (table, None), &key.into(), mode).next().is_some()
             || self.cluster.is_taken(me, table, key)
+    }
+
+    /// The sessions whose locks are in the way of Galera's applier.
+    pub fn holders(&self, lock: &ApplierLock) -> Vec<u64> {
+        // The node's own session has this number, and locks no client's rows.
+        const NOBODY: u64 = u64::MAX;
+        self.granted.against(NOBODY, lock.space, &lock.key, lock.mode).map(|(session, _)| session).collect()
     }
 
     pub(crate) fn waits(&self, session: u64) -> bool {
@@ -463,6 +484,7 @@ impl RowLockTable {
             cluster,
             counters,
             last_transaction: self.last_transaction,
+            queues_upgrades: self.queues_upgrades,
             ..RowLockTable::default()
         };
     }

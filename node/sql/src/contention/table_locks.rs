@@ -12,7 +12,8 @@ use crate::session::action::{Action, Work};
 use crate::session::named::{Ask, Named, READ_LOCK, WAIT_MAX};
 use crate::session::vars::{Vars, is_reserved};
 use crate::users::rights::Privilege;
-use plait_store::named::Lock;
+use plait_base::Slot;
+use plait_store::named::{Lock, table_on_node};
 use plait_store::{Error, LockMode, Store, Txn};
 use sqlparser::parser::Parser;
 use std::time::Duration;
@@ -87,13 +88,18 @@ pub(crate) fn patience(vars: &Vars) -> Duration {
     Duration::from_secs(vars.number("lock_wait_timeout")).min(WAIT_MAX)
 }
 
-/// A lock that another session holds on a table, and that conflicts with the current statement's use of it.
-pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store) -> Option<Lock> {
+/// A lock that another session holds on a table, and that conflicts with the current statement's use of it. With a
+/// `node`, the locks that hold only there count too.
+pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store, node: Option<Slot>) -> Option<Lock> {
     if store.named_locks_changed().0 == 0 {
         return None;
     }
     let tables = txn.tables_used().filter_map(|(id, intention)| Some((store.name_of(id)?, intention)));
-    let mut locks = tables.flat_map(|(table, intention)| store.table_locks_against(table, intention));
+    let mut locks = tables.flat_map(|(table, intention)| {
+        let on_node = node
+            .map(|slot| Vec::from_iter(store.table_locks_against(&table_on_node(table, slot), intention)));
+        store.table_locks_against(table, intention).chain(on_node.unwrap_or_default())
+    });
 
     let flusher = || store.named_lock_row(READ_LOCK).and_then(Lock::read);
     let lets_pass = |lock: &Lock| flusher().is_some_and(|it| it.is_of(lock)) && !txn.has_writes();

@@ -1,6 +1,7 @@
 //! Takes the locks that a statement has asked for: first it passes the locked tables, then the node's lock table, and
 //! at its end the cluster's queues.
 
+use super::imitation::wait_point;
 use super::retry::not_waiting;
 use super::row_locks::RowLock;
 use super::table_locks;
@@ -12,7 +13,7 @@ use plait_base::rare::{self, Site};
 use plait_store::txn::QueuedRow;
 use plait_store::txn::locks::{LockRequest, Wanted};
 use plait_store::zoo::{self, Bug};
-use plait_store::{Error, LockMode, Store, Txn};
+use plait_store::{Error, Isolation, LockMode, Store, Txn};
 
 /// A transaction's records of its locks may take one such part of the cluster's lowest budget.
 const LOCKS_PARTS: u64 = 16;
@@ -51,7 +52,8 @@ impl Session {
         let is_planted = has_planted_local_locks(&working.work);
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
         if (!working.is_told || txn.asks_for_table())
-            && let Some(lock) = table_locks::in_the_way(txn, &self.vars, store)
+            && let Some(lock) =
+                table_locks::in_the_way(txn, &self.vars, store, ctx.galera.then(|| local.slot()))
         {
             rare::mark(Site::TableLockAwaited);
             txn.take_requests();
@@ -73,7 +75,9 @@ impl Session {
         if !is_planted {
             txn.record_locks(store, local.held.budget().part(LOCKS_PARTS));
         }
+        let goes_on_after_wait = ctx.galera && txn.isolation() == Isolation::ReadCommitted;
         let requests = txn.take_requests();
+        let asked = if goes_on_after_wait { requests.as_slice().to_vec() } else { Vec::new() };
         let has_requests = requests.len() > 0;
         let kept = |request| if rows.is_some() { without_gaps(request) } else { Some(request) };
         let taken = local.queues.take(me, requests.filter_map(kept));
@@ -105,7 +109,12 @@ impl Session {
                 Err(not_waiting())
             }
             (Err(_), _) if working.is_told => Err(too_late_to_wait()),
-            (Err(needed), _) => Ok(local.queues.enqueue(me, needed, ctx.now.wall)),
+            (Err(needed), _) => {
+                if goes_on_after_wait {
+                    working.wait_points.extend(wait_point(&asked, needed.lock(), store));
+                }
+                Ok(local.queues.enqueue(me, needed, ctx.now.wall))
+            }
         }
     }
 

@@ -11,7 +11,9 @@ use crate::session::env::Env;
 use crate::session::vars::Vars;
 use crate::statement::Asking;
 use plait_base::{Mono, Seqno};
-use plait_store::named::{Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, table};
+use plait_store::named::{
+    Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, lock_on_node, table, table_on_node,
+};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, LockMode, StepResult, Store, TableInfo, Txn, row};
 use std::collections::{BTreeMap, BTreeSet};
@@ -167,7 +169,14 @@ enum Found {
 }
 
 impl Named {
-    pub fn new(ask: Ask, statement: Asking) -> Named {
+    /// Under Galera's rules, each node has its own locks.
+    pub fn new(mut ask: Ask, statement: Asking, vars: &Vars, ctx: &Context<'_>) -> Named {
+        if let Ask::Get { name, .. } | Ask::Release { name } | Ask::IsFree { name } | Ask::IsUsed { name } =
+            &mut ask
+            && ctx.galera
+        {
+            *name = lock_on_node(name, vars.slot);
+        }
         Named { statement: Some(statement), ..Named::of_tables(ask) }
     }
 
@@ -178,6 +187,14 @@ impl Named {
     /// True for `GET_LOCK`.
     pub fn is_get(&self) -> bool {
         matches!(self.ask, Ask::Get { .. })
+    }
+
+    /// True for `GET_LOCK` and the functions that go with it.
+    pub fn is_of_name(&self) -> bool {
+        matches!(
+            self.ask,
+            Ask::Get { .. } | Ask::Release { .. } | Ask::ReleaseAll | Ask::IsFree { .. } | Ask::IsUsed { .. }
+        )
     }
 
     /// How long `LOCK TABLES` waits.
@@ -280,21 +297,30 @@ impl Named {
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
             Ask::LockTables { tables, wait } => {
-                let tables = tables_to_lock(tables, env)?;
-                let name = |(table, mode): &(Arc<TableInfo>, LockMode)| match mode {
-                    LockMode::TableRead => lock_of_reader(table.name(), &me),
-                    _ => lock_of_table(table.name()),
+                let is_local = env.ctx.galera;
+                let locked_as = |(table, mode): (Arc<TableInfo>, LockMode)| {
+                    let name =
+                        if is_local { table_on_node(table.name(), me.slot) } else { table.name().to_owned() };
+                    (table.id, name, mode)
+                };
+                let tables: Vec<_> = tables_to_lock(tables, env)?.into_iter().map(locked_as).collect();
+
+                let name = |(_, table, mode): &(_, String, LockMode)| match mode {
+                    LockMode::TableRead => lock_of_reader(table, &me),
+                    _ => lock_of_table(table),
                 };
                 let names: BTreeSet<String> = tables.iter().map(name).collect();
 
                 let mut rivals =
-                    tables.iter().flat_map(|(it, mode)| env.store.table_locks_against(it.name(), *mode));
+                    tables.iter().flat_map(|(_, name, mode)| env.store.table_locks_against(name, *mode));
                 if rivals.next().is_some()
                     || names.iter().any(|name| env.store.named_lock_row(name).is_some())
                 {
                     return self.wait_for_tables(*wait, env);
                 }
-                tables.iter().for_each(|(table, mode)| env.txn.lock_table(env.store, &info, table, *mode));
+                for (table, name, mode) in &tables {
+                    env.txn.lock_table(env.store, &info, *table, name, *mode);
+                }
                 take(env, &info, names, &me)?
             }
             Ask::ReadLock { wait } => {

@@ -39,22 +39,15 @@ pub(crate) fn plain(sql: &str, vars: &mut Vars) -> Option<Action> {
     Some(action)
 }
 
-/// `LOCK TABLES`. Under Galera's rules, one with `WRITE` locks nothing and gives a note about this.
-pub(crate) fn lock_tables(
-    tokens: &mut Tokens,
-    vars: &mut Vars,
-    ctx: &Context<'_>,
-) -> Result<Vec<Action>, Error> {
+/// Plans `LOCK TABLES`.
+pub(crate) fn lock_tables(tokens: &mut Tokens, vars: &mut Vars) -> Result<Vec<Action>, Error> {
     vars.state.warnings.clear();
     let writes = tokens.count("WRITE") > 0;
     if writes && vars.locks.has(READ_LOCK) {
         return Err(has_read_lock());
     }
     let mut actions = Vec::from_iter(table_locks::unlock(vars, false));
-    if writes && ctx.galera {
-        vars.note(1235, "LOCK TABLES … WRITE locks nothing with galera_compat".into());
-        actions.push(Action::Commit);
-    } else if vars.locks.has(READ_LOCK) {
+    if vars.locks.has(READ_LOCK) {
         // It has all tables for reading already.
         actions.push(Action::Commit);
     } else {

@@ -13,6 +13,7 @@ use crate::session::env::Env;
 use crate::session::state::SavedState;
 use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Mono, Seqno};
+use plait_store::txn::WaitPoint;
 use plait_store::{Error, Op, Store, TableId, Txn, Verdict};
 use std::ops::ControlFlow;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -43,6 +44,7 @@ pub(crate) struct Working {
     /// The state in which each attempt finds the session.
     pub(crate) before: SavedState,
     pub(crate) waits_for: WaitsFor,
+    pub(crate) wait_points: Vec<WaitPoint>,
 }
 
 /// The event for which a statement waits.
@@ -91,6 +93,7 @@ impl Working {
             results_before,
             before,
             waits_for,
+            wait_points: Vec::new(),
         })
     }
 
@@ -126,6 +129,10 @@ impl Session {
             ControlFlow::Continue(working) => working,
             ControlFlow::Break(flow) => return flow,
         };
+        if let Some(error) = self.aborted.take() {
+            return self.fail_aborted(job, working, error, store);
+        }
+
         working.waits_for = WaitsFor::Nothing;
         *budget = rare::cut(Site::StatementCut, *budget);
         let before = *budget;
@@ -135,7 +142,7 @@ impl Session {
             match self.take_locks(&mut working, &turn, job.text(), store, local, ctx) {
                 Ok(RowLock::Held) => {}
                 Ok(RowLock::Waits) => return self.wait_for_row_lock(job, working, ctx),
-                Ok(RowLock::Deadlock) => return self.failed(job, working, Error::Deadlock, store),
+                Ok(RowLock::Deadlock) => return self.lose_deadlock(job, working, store, ctx),
                 Err(error) => return self.failed(job, working, error, store),
             }
         }
@@ -333,6 +340,11 @@ impl Session {
         // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         txn.lists_locks = !matches!(working.work, Work::Named(_));
         txn.list_all_rows(local.queues.cluster.has_queued_tables());
+        txn.resume_after(&working.wait_points);
+        if self.vars.client.draws.is_some() {
+            txn.list_accesses();
+        }
+
         let mut env = Env {
             is_open,
             alone: working.as_statement && self.vars.locks.is_empty(),
@@ -355,7 +367,9 @@ impl Session {
             Turn::Done(Err(Error::Internal { why: why.to_owned() }))
         });
         let rests_on = env.txn.depends_on();
+        let accesses = env.txn.take_accesses();
         job.rest_on(rests_on);
+        self.note_accesses(accesses);
         turn
     }
 

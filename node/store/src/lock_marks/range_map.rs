@@ -6,7 +6,7 @@ use crate::key::Key;
 use plait_base::Seqno;
 use std::collections::BTreeMap;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Clone)]
 pub(crate) struct RangeMap {
     /// The end and the seqno of each range, by its start.
     ranges: BTreeMap<Key, (Key, Seqno)>,

@@ -139,6 +139,11 @@ impl Txn {
         key: &[u8],
         (locking, mode): (Locking, LockMode),
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
+        let is_newer = |at| super::entry(store, info, key).is_none_or(|entry| entry.newest.seqno > at);
+        if self.passed_at((info.id, None), key, false).is_some_and(is_newer) {
+            return Ok(None);
+        }
+
         let row = self.newest(store, info, key, mode)?;
         self.was_firm = self.is_firm;
         if locking.is_clause() && !self.records_locks(info) {
@@ -232,6 +237,17 @@ impl Txn {
         each: &mut Visitor<'_>,
     ) -> Result<Walk, Error> {
         let locking = self.locking(scan.locking);
+        if scan.last.is_none() {
+            // The index of a FULLTEXT key has no locks, so its search stands for the whole table.
+            let (index, from, to) = if scan.is_fulltext() {
+                (None, &[][..], None)
+            } else {
+                (scan.index, &*scan.from, scan.to.as_ref())
+            };
+            let keys = || KeyRange { from: from.to_vec(), to: to.cloned() };
+            self.access((scan.info.id, index), locking.mode().map(|_| LockMode::Gap), keys);
+        }
+
         let Some(mode) = locking.mode() else {
             let at = self.seen_by(store, &scan.info, locking)?;
             return match scan.index {
@@ -356,6 +372,11 @@ impl Txn {
                 // A row that the transaction has deleted still ends a gap.
                 is_row = row.is_some() || write.base.is_some() && def.is_none();
             } else if let Some(versions) = stored.or_else(|| table.rows.get(key)) {
+                let passed_at = self.passed_at((info.id, scan.index), scan.lock_key(entry), scan.backwards);
+                if passed_at.is_some_and(|then| versions.newest.seqno > then) {
+                    continue;
+                }
+
                 let seen = versions.at(at);
                 trail.newest = trail.newest.max(seen.map_or(Seqno::ZERO, |it| it.seqno));
                 row = seen.filter(|_| here(seen)).and_then(|version| info.row(version));
@@ -422,11 +443,16 @@ impl Txn {
             // The row itself keeps others away from its unique value.
             let of_gaps = self.purpose.filter(|_| !scan.is_unique_lookup());
             for (entry, keep) in &trail.rows {
-                let gap = scan.stretch(after, Some(entry));
-                self.locking_for(of_gaps, |txn| txn.lock_searched(scan, gap, None, rules.mode));
+                let (space, key) = ((info.id, index), scan.lock_key(entry));
+                if !self.has_reached(space, key, scan.backwards) {
+                    let gap = scan.stretch(after, Some(entry));
+                    self.locking_for(of_gaps, |txn| txn.lock_searched(scan, gap, None, rules.mode));
+                }
 
-                let of_row = self.purpose.filter(|_| *keep);
-                self.locking_for(of_row, |txn| txn.lock_entry(scan, entry, rules.mode, *keep));
+                if *keep || self.passed_at(space, key, scan.backwards).is_none() {
+                    let of_row = self.purpose.filter(|_| *keep);
+                    self.locking_for(of_row, |txn| txn.lock_entry(scan, entry, rules.mode, *keep));
+                }
                 after = Some(entry);
             }
         }

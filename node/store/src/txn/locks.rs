@@ -213,6 +213,8 @@ impl Txn {
             self.intend(space.0, mode.intention());
         }
 
+        self.access_for_lock(space, &wanted);
+
         let request = LockRequest { space, wanted, purpose: self.purpose };
         if self.requests.last() != Some(&request) {
             self.requests.push(request);

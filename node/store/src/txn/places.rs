@@ -139,6 +139,7 @@ impl Txn {
         let last = last.map(<[u8]>::to_vec);
         self.rest_on(newest);
         for key in &read {
+            self.access((info.id, None), None, || KeyRange::between(key, key));
             self.note_read(&info, key);
         }
         if last.is_some() {
@@ -164,6 +165,9 @@ impl Txn {
             if null {
                 continue;
             }
+            let value = || KeyRange { from: place.clone(), to: Some(key::past(&place)) };
+            self.access((info.id, Some(n)), Some(LockMode::Gap), value);
+
             let (at, table) = (self.seen_by_writes(), self.unaltered(store, info)?);
             let range = (Bound::Included(place.clone()), Bound::Excluded(key::past(&place)));
             let part = self.tables.get(&info.id);

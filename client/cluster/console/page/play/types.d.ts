@@ -1,6 +1,6 @@
 // The documents of `client/learn/play`. Times are nanoseconds since the beginning of the run.
 
-interface ScenarioFiles { name: string; text: string; sources?: Record<string, string> }
+interface ScenarioFiles { name: string; text: string; sources?: Record<string, string>; like?: string }
 interface Setup { seed?: number; single?: boolean; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string; scenario?: ScenarioFiles }
 
 interface Action {
@@ -35,6 +35,7 @@ interface Quote { path: string; first: number; marked: number; lines: string[] }
 
 // `data` has the name and the rows of each table, key and file.
 interface Walkthrough {
+  like: string | null; sessions: { name: string; lines: number[] }[]; notes: string[];
   line: number | null; has_ended: boolean; answers: { line: number; text: string; is_wrong: boolean }[];
   mismatch: { line: number; what: string; expected: string; actual: string } | null; failure: Failure | null; data: string[][] | null;
 }

@@ -3,14 +3,14 @@
 use crate::command::{self, Command};
 use crate::stage::{Hand, Stage};
 use crate::{MS, SECOND, faults, nodes};
-use plait_base::Slot;
+use plait_base::{Room, Slot};
 use plait_scenario::Action;
 use plait_words::fail::Res;
 
 const LOOK_EVERY_NS: u64 = 5 * MS;
 const FAILOVER_TRIES: u32 = 5;
 /// Some faults, such as a link that is cut in one direction, let the cluster never come to rest.
-const REACTION_NS_MAX: u64 = 5 * SECOND;
+pub const REACTION_NS_MAX: u64 = 5 * SECOND;
 
 pub async fn act(hand: &Hand, action: &Action) -> Res<()> {
     let command = match action {
@@ -51,6 +51,11 @@ fn are_linked(stage: &Stage, a: Slot, b: Slot) -> bool {
 /// True if a majority serves, provided that there is one, and each other node knows that it is cut off.
 pub fn has_reacted(stage: &Stage) -> bool {
     let world = &stage.world;
+    if let [server] = *world.plan().slots() {
+        let is_primary = world.node(server).is_some_and(|node| node.is_cache_primary(world.node_now(server)));
+        return !is_awake(stage, server) || is_primary && stage.serves(server);
+    }
+
     let has_peer = |slot: Slot| slot.others().any(|other| are_linked(stage, slot, other));
     let is_primary =
         |slot: Slot| world.node(slot).is_some_and(|node| node.is_cache_primary(world.node_now(slot)));
@@ -74,7 +79,7 @@ pub fn has_reacted(stage: &Stage) -> bool {
 pub fn has_newest_rules(stage: &Stage) -> bool {
     let has_agreed =
         |slot| stage.status(slot).is_some_and(|it| !it.is_agreeing && it.versions[0] == it.versions[1]);
-    Slot::ALL.into_iter().all(has_agreed)
+    stage.world.plan().slots().iter().copied().all(has_agreed)
 }
 
 /// True if the nodes that serve have applied the same entries.
@@ -83,6 +88,12 @@ pub fn is_level(stage: &Stage) -> bool {
     let applied: Vec<u64> =
         serving.filter_map(|slot| stage.status(slot)).map(|it| it.applied_index).collect();
     applied.iter().all(|index| *index == applied[0])
+}
+
+/// True if all nodes have applied the same SQL, or a fault may keep one from that.
+pub fn has_no_lag(stage: &Stage) -> bool {
+    let applied = Slot::ALL.map(|slot| stage.world.node(slot).map(|node| node.applied_in(Room::Store)));
+    stage.world.standing().next().is_some() || applied.iter().all(|index| *index == applied[0])
 }
 
 /// Waits for a condition that is too costly to try after each message.

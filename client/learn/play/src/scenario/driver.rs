@@ -1,13 +1,17 @@
 //! The driver of the simulated cluster. Each step is a task on one of the playground's connections.
 
 use super::cluster;
-use super::link::Link;
+use super::image::Image;
+use super::link::{Footprint, Link, SessionNames};
 use crate::clients::{DATABASE, WAY_NS};
 use crate::stage::{Hand, Stage};
 use crate::{MS, SECOND, command, nodes};
 use plait_base::Slot;
-use plait_scenario::{Action, Answer, Call, ConnectionId, Driver, Moment, Patience, Service};
-use plait_sql::{Client, Collation, DrawLog, Drawn};
+use plait_replica::SqlImage;
+use plait_scenario::{
+    Action, Answer, Call, ConnectionId, Driver, KnownTable, Like, Moment, Patience, Service, Variables,
+};
+use plait_sql::{Client, Collation, DrawLog, Drawn, Globals};
 use plait_words::fail::Res;
 use plait_words::fault::Fault;
 use plait_words::slot::Slot as Node;
@@ -39,6 +43,11 @@ impl Draws {
         Draws(self.0.iter().map(|(key, (id, log))| (key.clone(), (*id, replay(log)))).collect())
     }
 
+    pub(super) fn of_set_up(mut self) -> Draws {
+        self.0.retain(|(session, _), _| session == "setup");
+        self
+    }
+
     /// The values of a session's connections.
     pub fn of_session(&self, name: &str) -> Vec<((String, usize), Drawn)> {
         let own = self.0.iter().filter(|((session, _), _)| session == name);
@@ -54,8 +63,12 @@ impl Draws {
 
 pub struct Simulated {
     hand: Hand,
+    like: Like,
+    globals: Globals,
+    image: Option<Arc<Image>>,
     links: Vec<Rc<Link>>,
     pub(super) draws: Draws,
+    names: SessionNames,
     /// Until this time, writes may wait for the lease of a node that has fallen silent.
     leases_end_ns: u64,
     last_entries: Rc<Cell<u64>>,
@@ -65,8 +78,17 @@ pub struct Simulated {
 
 impl Simulated {
     /// Waits until a new cluster serves.
-    pub(crate) async fn start(hand: Hand, draws: Draws) -> Simulated {
-        let all_run = |stage: &Stage| Slot::ALL.iter().all(|slot| stage.world.node(*slot).is_some());
+    pub(super) async fn start(
+        hand: Hand,
+        mut draws: Draws,
+        like: Like,
+        globals: Globals,
+        image: Option<Arc<Image>>,
+    ) -> Simulated {
+        draws.0.extend(image.iter().flat_map(|image| image.draws.0.clone()));
+
+        let all_run =
+            |stage: &Stage| stage.world.plan().slots().iter().all(|slot| stage.world.node(*slot).is_some());
         hand.until_true(u64::MAX, all_run).await;
         cluster::wait_until(&hand, cluster::has_reacted).await;
 
@@ -75,8 +97,12 @@ impl Simulated {
         cluster::wait_until(&hand, cluster::has_reacted).await;
         Simulated {
             hand,
+            like,
+            globals,
+            image,
             links: Vec::new(),
             draws,
+            names: SessionNames::default(),
             leases_end_ns: 0,
             last_entries: Rc::default(),
             followers: Vec::new(),
@@ -88,7 +114,40 @@ impl Simulated {
         self.last_entries.get()
     }
 
-    fn last_index(&self) -> u64 {
+    /// Takes what a session's steps have used since the last call.
+    pub fn take_footprint(&self, session: &str) -> Footprint {
+        let mut all = Footprint::default();
+        for link in self.links.iter().filter(|link| link.session == session) {
+            let own = link.footprint.take();
+            all.accesses.extend(own.accesses);
+            all.has_committed |= own.has_committed;
+        }
+        all
+    }
+
+    /// The keys of the cache that have more than `left_ms` to live, in the order of their ends.
+    pub fn expiring_keys(&self, left_ms: u64) -> Vec<Vec<u8>> {
+        let stage = self.hand.look();
+        let Some((slot, node)) = stage.leader().and_then(|slot| Some((slot, stage.world.node(slot)?))) else {
+            return Vec::new();
+        };
+        let now_ms = stage.world.node_now(slot).wall.0.unsigned_abs() / 1000;
+
+        let mut keys = node.expiring_keys();
+        keys.sort();
+        keys.into_iter().filter(|(ends_ms, _)| *ends_ms > now_ms + left_ms).map(|(_, key)| key).collect()
+    }
+
+    pub(super) fn now_us(&self) -> i64 {
+        (self.hand.now() / 1000) as i64
+    }
+
+    pub(super) fn sql_images(&self) -> Option<Vec<SqlImage>> {
+        let world = &self.hand.look().world;
+        world.plan().slots().iter().map(|slot| world.node(*slot)?.sql_image()).collect()
+    }
+
+    pub(super) fn last_index(&self) -> u64 {
         cluster::last_index(&self.hand.look())
     }
 
@@ -108,6 +167,7 @@ impl Simulated {
             host: "127.0.0.1".to_owned(),
             database: Some(DATABASE.to_owned()),
             collation: Collation::named(COLLATION).expect("it exists"),
+            globals: self.globals.clone(),
             connection: *id,
             draws: Some(log.clone()),
             ..Client::default()
@@ -125,9 +185,27 @@ impl Simulated {
 }
 
 impl Driver for Simulated {
+    fn is_single(&self) -> bool {
+        self.like == Like::Innodb
+    }
+
+    fn tables_since_set_up(&self) -> Option<Vec<KnownTable>> {
+        let stage = self.hand.look();
+        Some(self.image.as_ref()?.tables(stage.world.node(stage.leader()?)?))
+    }
+
+    fn variables(&self, connection: ConnectionId) -> Variables {
+        self.links[connection.0].variables.borrow().clone()
+    }
+
     fn connect(&mut self, session: &str, service: Service, node: Node) -> ConnectionId {
         let client = (service == Service::Sql).then(|| self.client(session, node));
-        self.links.push(Rc::new(Link::new(&self.hand, session, service, command::slot(node), client)));
+        if let Some(client) = &client {
+            self.names.borrow_mut().insert(client.connection.into(), session.to_owned());
+        }
+
+        let link = Link::new(&self.hand, session, service, command::slot(node), client, self.names.clone());
+        self.links.push(Rc::new(link));
         ConnectionId(self.links.len() - 1)
     }
 
@@ -137,9 +215,14 @@ impl Driver for Simulated {
         let first_index = self.last_index();
         self.last_entries = Rc::default();
         let entries = self.last_entries.clone();
+        // Galera's other nodes are usually quicker than the next client. The fault `slow` shows what happens otherwise.
+        let awaits_others = self.like == Like::Galera && link.service == Service::Sql;
 
         self.hand.spawn(async move |hand| {
             let answer = link.step(&hand, &calls).await;
+            if awaits_others {
+                hand.until_true(cluster::REACTION_NS_MAX, cluster::has_no_lag).await;
+            }
             entries.set(cluster::last_index(&hand.look()).saturating_sub(first_index));
             link.answer.replace(Some(answer));
         });

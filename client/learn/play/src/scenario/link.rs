@@ -6,10 +6,22 @@ use crate::stage::{Hand, Stage};
 use plait_base::{Outcome, Slot};
 use plait_replica::Request;
 use plait_replica::cache::Pipeline;
-use plait_scenario::{Answer, Call, Service};
-use plait_sql::{Client, ColumnHead, Form, StepResult, Value};
+use plait_scenario::{Answer, Call, Service, Variables};
+use plait_sql::{Access, Client, ColumnHead, DeadlockWait, Error, Form, StepResult, Value};
 use plait_words::fail::{Code, Fail, Res};
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+/// The name of each SQL connection's session, by its `CONNECTION_ID()`.
+pub type SessionNames = Rc<RefCell<BTreeMap<i64, String>>>;
+
+/// All that some steps of SQL have used.
+#[derive(Debug, Default)]
+pub struct Footprint {
+    pub accesses: Vec<Access>,
+    pub has_committed: bool,
+}
 
 /// The client's end of a connection, which the driver shares with the task of a step.
 pub struct Link {
@@ -27,6 +39,11 @@ pub struct Link {
     /// The commands that have given a connection to the cache its login, its database and its open transaction.
     context: RefCell<Vec<Vec<Vec<u8>>>>,
     pub answer: RefCell<Option<Answer>>,
+    pub variables: RefCell<Variables>,
+    pub footprint: RefCell<Footprint>,
+    /// So many of the session's accesses have gone into a footprint.
+    accesses_seen: Cell<usize>,
+    names: SessionNames,
 }
 
 fn cell((value, head): (&Value, &ColumnHead)) -> Option<Vec<u8>> {
@@ -35,7 +52,10 @@ fn cell((value, head): (&Value, &ColumnHead)) -> Option<Vec<u8>> {
     {
         return Some(number.to_be_bytes()[8 - usize::from(bits.div_ceil(8))..].to_vec());
     }
+    value_bytes(value)
+}
 
+fn value_bytes(value: &Value) -> Option<Vec<u8>> {
     match value {
         Value::Null => None,
         Value::Bytes(bytes) => Some(bytes.to_vec()),
@@ -69,6 +89,7 @@ impl Link {
         service: Service,
         node: Slot,
         client: Option<Box<Client>>,
+        names: SessionNames,
     ) -> Link {
         Link {
             session: session.to_owned(),
@@ -83,6 +104,10 @@ impl Link {
             has_committed: Cell::default(),
             context: RefCell::default(),
             answer: RefCell::default(),
+            variables: RefCell::default(),
+            footprint: RefCell::default(),
+            accesses_seen: Cell::default(),
+            names,
         }
     }
 
@@ -157,7 +182,11 @@ impl Link {
 
     async fn call(&self, hand: &Hand, connection: Connection, call: &Call) -> Res<Answer> {
         match call {
-            Call::Sql(text) => Ok(self.sql_answer(text, connection.sql(hand, text).await?)),
+            Call::Sql(text) => {
+                let reply = connection.sql(hand, text).await?;
+                self.look_at_session(&hand.look(), connection);
+                Ok(self.sql_answer(&hand.look(), text, reply))
+            }
             Call::Files(call) => Box::pin(files::call(hand, connection, call)).await,
             Call::Cache(words) => {
                 let answer = ask_cache(hand, connection, words).await?;
@@ -193,20 +222,56 @@ impl Link {
         }
     }
 
-    fn sql_answer(&self, text: &str, reply: Result<plait_sql::Reply, plait_sql::Error>) -> Answer {
+    /// Takes the variables and the accesses from inside the node, because a request for them would change the run.
+    fn look_at_session(&self, stage: &Stage, connection: Connection) {
+        let Some(session) = connection.session(stage) else { return };
+        self.variables.replace(
+            session.user_variables().map(|(name, value)| (name.clone(), value_bytes(value))).collect(),
+        );
+
+        let all = session.accesses();
+        self.footprint.borrow_mut().accesses.extend_from_slice(&all[self.accesses_seen.replace(all.len())..]);
+    }
+
+    /// Says which session waits for which lock, if this one has lost its node's newest deadlock.
+    fn deadlock_text(&self, stage: &Stage) -> Option<String> {
+        let waits = stage.world.node(self.node)?.latest_deadlock();
+        let names = self.names.borrow();
+        if names.get(&waits.first()?.connection) != Some(&self.session) {
+            return None;
+        }
+
+        let sentence = |(wait, next): (&DeadlockWait, &DeadlockWait)| {
+            let (waiter, holder) = (names.get(&wait.connection)?, names.get(&next.connection)?);
+            Some(format!("{waiter} waits {}, and {holder} {}", wait.wanted, wait.held))
+        };
+        let sentences: Option<Vec<String>> =
+            waits.iter().zip(waits.iter().cycle().skip(1)).map(sentence).collect();
+        Some(sentences?.join("; "))
+    }
+
+    fn sql_answer(&self, stage: &Stage, text: &str, reply: Result<plait_sql::Reply, Error>) -> Answer {
         self.is_in_transaction.set(reply.as_ref().is_ok_and(|reply| reply.in_transaction));
         let has_committed = match &reply {
             Ok(reply) => reply.seqno.is_some(),
             // The statement that has failed may follow a commit.
-            Err(plait_sql::Error::After { .. }) => !text.to_ascii_uppercase().ends_with("COMMIT"),
+            Err(Error::After { .. }) => !text.to_ascii_uppercase().ends_with("COMMIT"),
             Err(_) => false,
         };
         self.has_committed.set(self.has_committed.get() || has_committed);
+        self.footprint.borrow_mut().has_committed |= has_committed;
 
         match reply {
             Ok(reply) => reply.results.iter().map(sql_result).fold(Answer::Done(0), Answer::followed_by),
             Err(error) if error.outcome() == Outcome::Unknown => Answer::Unknown,
-            Err(error) => Answer::refused(error.code().0, error.mysql_text(DATABASE)),
+            Err(error) => {
+                let mut message = error.mysql_text(DATABASE);
+                let general = Error::Deadlock.to_string();
+                if let Some(locks) = message.contains(&general).then(|| self.deadlock_text(stage)).flatten() {
+                    message = message.replace(&general, &locks);
+                }
+                Answer::refused(error.code().0, message)
+            }
         }
     }
 }

@@ -6,15 +6,15 @@ use plait_play::scenario::Recording;
 use plait_scenario::{Event, OnMismatch};
 use std::time::Duration;
 
-const TABLE: &str =
+pub const TABLE: &str =
     "setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0), (2, 0)\n";
 
-fn verdict(text: &str, faults: &str) -> SearchVerdict {
+pub fn verdict(text: &str, faults: &str) -> SearchVerdict {
     search(text, &bounds(text, faults), NO_LIMITS, &Unobserved).expect(text).verdict
 }
 
 #[track_caller]
-fn is_valid(text: &str, faults: &str) {
+pub fn is_valid(text: &str, faults: &str) {
     match verdict(text, faults) {
         SearchVerdict::Valid => {}
         SearchVerdict::Invalid(finding) => {
@@ -26,7 +26,7 @@ fn is_valid(text: &str, faults: &str) {
 
 /// Also checks that the saved finding gets the same answers, and fails at its check.
 #[track_caller]
-fn finding(text: &str, faults: &str) -> Finding {
+pub fn finding(text: &str, faults: &str) -> Finding {
     let SearchVerdict::Invalid(finding) = verdict(text, faults) else {
         panic!("nothing is found in\n{text}")
     };
@@ -41,7 +41,7 @@ fn finding(text: &str, faults: &str) -> Finding {
 }
 
 /// Gives the steps of `a` to `b` too.
-fn for_both(setup: &str, steps: &str) -> String {
+pub fn for_both(setup: &str, steps: &str) -> String {
     format!("{setup}\n{steps}\n{}", steps.replace("a>", "b>").replace("a:", "b:"))
 }
 
@@ -71,10 +71,11 @@ fn the_readme_shows_its_finding() {
     let guide = std::fs::read_to_string(repository().join("README.md")).unwrap();
     let text =
         guide.split("```").find(|block| block.contains("setup>")).unwrap().trim_start_matches("text\n");
-    let finding = finding(text, "all");
+    let text = format!("{text}\n").replacen("\n\n", "\n$ up --like innodb\n", 1);
+    let finding = finding(&text, "all");
 
-    let shown = format!("{}\n\n{}", finding.table(&sessions(text)), finding.sentence);
-    assert!(finding.cause == Cause::Check && guide.contains(&shown), "{shown}");
+    let shown = format!("{}\n\n{}", finding.table(&sessions(&text)), finding.sentence);
+    assert!(finding.cause == Cause::NotSerial && guide.contains(&shown), "{shown}");
 }
 
 #[test]
@@ -198,8 +199,9 @@ fn a_session_that_takes_the_newest_row_for_its_own_is_found() {
 fn a_search_that_has_shown_nothing_is_not_valid() {
     let unknown =
         |verdict| if let SearchVerdict::Unknown(why) = verdict { why } else { panic!("{verdict:?}") };
-    let never = unknown(verdict(&format!("{TABLE}a> DELETE FROM t\nb> DO 1\nb> DELETE FROM nothing"), "all"));
-    assert!(never.contains("b never succeeds") && never.contains("line 4 gets error 1146"), "{never}");
+    let never =
+        unknown(verdict(&format!("{TABLE}a> DELETE FROM t\nb> DO 1\nb> SIGNAL SQLSTATE '45000'"), "all"));
+    assert!(never.contains("b never succeeds") && never.contains("line 4 gets error 1644"), "{never}");
 
     let text = format!("{TABLE}a> BEGIN; DELETE FROM t");
     let search = |time| search(&text, &bounds(&text, "all"), Limits { time, ..NO_LIMITS }, &Unobserved);

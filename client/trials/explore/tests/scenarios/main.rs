@@ -1,14 +1,17 @@
 //! Whole scenarios in the simulator: as they are written, and explored.
 
+mod cache;
+mod errors;
 mod exploring;
 mod pruning;
+mod servers;
 mod written;
 
 use plait_explore::{
     Bounds, Exploration, FaultKind, Limits, Observer, Sessions, WrittenRun, explore, run_as_written,
 };
 use plait_play::scenario::Simulator;
-use plait_scenario::{OnMismatch, Scenario};
+use plait_scenario::{Like, OnMismatch, Scenario};
 use plait_words::fail::Res;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -60,7 +63,11 @@ fn sessions(text: &str) -> Arc<Sessions> {
 }
 
 fn bounds(text: &str, faults: &str) -> Bounds {
-    Bounds { faults: FaultKind::parse_list(faults).unwrap(), ..Bounds::usual(sessions(text).names().len()) }
+    let like = parse(text).like.unwrap_or(Like::Plait);
+    Bounds {
+        faults: FaultKind::parse_list(faults, like).unwrap(),
+        ..Bounds::usual(like, sessions(text).names().len())
+    }
 }
 
 fn search(text: &str, bounds: &Bounds, limits: Limits, observer: &dyn Observer) -> Res<Exploration> {

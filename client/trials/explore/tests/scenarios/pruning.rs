@@ -1,6 +1,8 @@
 //! Compares the usual search with the full one.
 
-use crate::{NO_LIMITS, bounds, examples, search};
+use crate::exploring::{TABLE, finding, for_both};
+use crate::servers::on;
+use crate::{NO_LIMITS, Unobserved, bounds, examples, repository, search};
 use plait_explore::{Bounds, Observer, SearchVerdict};
 use plait_play::scenario::Recording;
 use plait_scenario::{Answer, Event};
@@ -34,21 +36,75 @@ impl Observer for Outcomes {
 /// `reading` is a check that shows the data. It accepts any, so that no finding ends the search.
 fn reaches_all_outcomes(name: &str, reading: &str, faults: &str) {
     let (_, text) = examples("locking").into_iter().find(|(own, _)| own == name).unwrap();
-    let text = format!("{text}{reading}\n(*)");
-    let usual = bounds(&text, faults);
+    let [usual_runs, full_runs, outcomes] = compare(&format!("{text}{reading}\n(*)"), faults);
+    println!("{name}: {outcomes} outcomes in {usual_runs} runs, and in {full_runs}");
+    assert!(outcomes > 1 && usual_runs < full_runs);
+}
+
+/// Returns the runs of the usual search, those of the full one, and the number of their outcomes, which must be the same.
+fn compare(text: &str, faults: &str) -> [u64; 3] {
+    let usual = bounds(text, faults);
     let full =
         Bounds { preemptions: u8::MAX, disturbed_preemptions: u8::MAX, is_pruned: false, ..usual.clone() };
 
     let [(usual_runs, usual), (full_runs, full)] = [usual, full].map(|bounds| {
         let outcomes = Outcomes::default();
-        let exploration = search(&text, &bounds, NO_LIMITS, &outcomes).unwrap();
+        let exploration = search(text, &bounds, NO_LIMITS, &outcomes).unwrap();
         assert!(matches!(exploration.verdict, SearchVerdict::Valid), "{exploration:?}");
         (exploration.runs, outcomes.0.into_inner().unwrap())
     });
 
-    println!("{name}: {} outcomes in {usual_runs} runs, and {} in {full_runs}", usual.len(), full.len());
-    assert_eq!(full.difference(&usual).collect::<Vec<_>>(), [""; 0], "{name}");
-    assert!(usual.len() > 1 && usual_runs < full_runs);
+    assert_eq!(full.difference(&usual).collect::<Vec<_>>(), [""; 0], "{text}");
+    [usual_runs, full_runs, full.len() as u64]
+}
+
+/// Takes one of `every` recorded scenarios.
+fn drawn_scenarios_reach_all_outcomes(like: &str, every: usize) {
+    let record = std::fs::read_to_string(repository().join("tests/fixtures/imitations.txt")).unwrap();
+    let reading = "check> SELECT GROUP_CONCAT(id, ':', k, ':', v ORDER BY id) FROM t\n(*)";
+
+    let mut runs = [0, 0];
+    for block in record.split("# seed ").skip(1).step_by(every).filter(|block| !block.contains("unknown")) {
+        let [usual, full, _] = compare(&on(like, &format!("# {block}{reading}")), "none");
+        runs = [runs[0] + usual, runs[1] + full];
+    }
+    println!("{like}: {runs:?} runs");
+    assert!(runs[0] < runs[1]);
+}
+
+#[test]
+fn pruning_loses_no_outcome_of_some_drawn_scenarios() {
+    drawn_scenarios_reach_all_outcomes("innodb", 20);
+}
+
+#[test]
+#[ignore = "nightly"]
+fn pruning_loses_no_outcome_of_any_drawn_scenario() {
+    drawn_scenarios_reach_all_outcomes("innodb", 1);
+    drawn_scenarios_reach_all_outcomes("galera", 4);
+    drawn_scenarios_reach_all_outcomes("plait", 4);
+}
+
+#[test]
+fn steps_that_share_no_rows_add_no_orders_and_hide_no_race() {
+    let tables: String =
+        (0..30).map(|at| format!("setup> CREATE TABLE u{at} (id INT PRIMARY KEY)\n")).collect();
+    let scenario = |lock: &str, reads: usize| {
+        let own: String = (0..reads).map(|at| format!("a> SELECT * FROM u{}\n", at % 30)).collect();
+        let steps = format!(
+            "a> BEGIN; SELECT v INTO @v FROM t WHERE id = 1{lock}\n{own}a> UPDATE t SET v = @v + 1 WHERE id = 1\n{own}a> COMMIT"
+        );
+        on("innodb", &for_both(&format!("{TABLE}{tables}"), &steps))
+    };
+
+    let [few, many] = [1, 60].map(|reads| {
+        let text = scenario(" FOR UPDATE", reads);
+        let exploration = search(&text, &bounds(&text, "none"), NO_LIMITS, &Unobserved).unwrap();
+        assert!(matches!(exploration.verdict, SearchVerdict::Valid), "{exploration:?}");
+        exploration.runs
+    });
+    assert_eq!(few, many);
+    finding(&scenario("", 60), "none");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use plait_words::fault::WORDS;
 const TABLE: &str = "setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (1, 0)\n";
 
 #[track_caller]
-fn passes(text: &str) {
+pub fn passes(text: &str) {
     assert_eq!(run(text, OnMismatch::Stop).map(|run| run.mismatch), Ok(None), "{text}");
 }
 
@@ -26,7 +26,7 @@ fn the_scenarios_of_the_guide_pass() {
     let blocks = guide.split("```").filter_map(|block| block.strip_prefix("text\n"));
     let scenarios: Vec<&str> = blocks.filter(|block| block.contains("setup")).collect();
 
-    assert_eq!(scenarios.len(), 5);
+    assert_eq!(scenarios.len(), 7);
     scenarios.into_iter().for_each(passes);
 }
 

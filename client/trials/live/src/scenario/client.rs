@@ -5,6 +5,7 @@ use super::relay::Relay;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::context::Context;
 use plait_control::ops;
+use plait_control::ports::local;
 use plait_control::process::Process;
 use plait_control::real::sql;
 use plait_control::service::{Services, open_cache};
@@ -74,20 +75,48 @@ fn disconnected<E>(_: E) -> Answer {
     Answer::Disconnected
 }
 
+/// Where a connection goes.
+#[derive(Clone)]
+pub enum Endpoint {
+    Node(Context, Slot),
+    /// One real server, with the user, the password and the database.
+    Single(u16, [String; 3]),
+}
+
 impl Client {
     /// Connects and logs in. The error is the answer to the step that needs the connection.
-    pub async fn open(ctx: &Context, service: Service, node: Slot) -> Result<(Client, Remote), Answer> {
+    pub async fn open(endpoint: &Endpoint, service: Service) -> Result<(Client, Remote), Answer> {
+        match endpoint {
+            Endpoint::Node(ctx, node) => Client::open_on_node(ctx, service, *node).await,
+            Endpoint::Single(port, login) if service == Service::Sql => {
+                Client::open_sql(*port, login.each_ref().map(String::as_str), false).await
+            }
+            Endpoint::Single(port, [_, password, _]) => {
+                let relay = Relay::to(*port).await.map_err(disconnected)?;
+                let mut connection =
+                    resp::AsyncConnection::open(local(relay.port)).await.map_err(disconnected)?;
+                connection.ask(&["AUTH", password]).await.map_err(disconnected)?;
+                Ok((Client::Cache(connection), Remote::Socket(relay)))
+            }
+        }
+    }
+
+    async fn open_sql(port: u16, login: [&str; 3], is_plait: bool) -> Result<(Client, Remote), Answer> {
+        let relay = Relay::to(port).await.map_err(disconnected)?;
+        match sql::connect("127.0.0.1", relay.port, login).await {
+            Ok(connection) => Ok((Client::Sql { connection, is_plait }, Remote::Socket(relay))),
+            Err(mysql_async::Error::Server(error)) => Err(Answer::refused(error.code, error.message)),
+            Err(_) => Err(Answer::Disconnected),
+        }
+    }
+
+    async fn open_on_node(ctx: &Context, service: Service, node: Slot) -> Result<(Client, Remote), Answer> {
         let block = Cluster::load(&ctx.place).map_err(disconnected)?.block();
         match service {
             Service::Sql => {
                 let Login { user, password, database } = Login::told(&ctx.place).map_err(disconnected)?;
                 let is_plait = Services::at(&ctx.place).map_err(disconnected)?.sql.is_strict();
-                let relay = Relay::to(block.sql(node)).await.map_err(disconnected)?;
-                match sql::connect("127.0.0.1", relay.port, [&user, &password, &database]).await {
-                    Ok(connection) => Ok((Client::Sql { connection, is_plait }, Remote::Socket(relay))),
-                    Err(mysql_async::Error::Server(error)) => Err(Answer::refused(error.code, error.message)),
-                    Err(_) => Err(Answer::Disconnected),
-                }
+                Client::open_sql(block.sql(node), [&user, &password, &database], is_plait).await
             }
             Service::Cache => {
                 let relay = Relay::to(block.port(&doors::CACHE, node)).await.map_err(disconnected)?;

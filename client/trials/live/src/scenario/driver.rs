@@ -2,14 +2,14 @@
 //!
 //! For a fault inside a step, the driver holds the request or the reply back, as the proxy does for `plait aim`.
 
-use super::client::{Client, Remote};
-use super::cluster::{LiveCluster, cache_primary};
-use plait_control::context::Context;
+use super::client::{Client, Endpoint, Remote};
+use super::cluster::cache_primary;
+use super::servers::Servers;
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
-use plait_control::supervise::talk;
-use plait_scenario::{Action, Answer, Call, ConnectionId, Driver, Moment, Patience, Service};
+use plait_scenario::{Action, Answer, Call, ConnectionId, Driver, Moment, Patience, Service, Variables};
 use std::cell::{Cell, OnceCell, RefCell};
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,6 +30,10 @@ const MOMENT_MAX: Duration = Duration::from_secs(60);
 struct Link {
     service: Service,
     node: Slot,
+    /// `None` if no server has this service.
+    endpoint: Option<Endpoint>,
+    /// The variables that steps of the cache need, with their values after the last step.
+    variables: RefCell<Variables>,
     /// `None` before the first step, and during a step.
     client: Cell<Option<Client>>,
     remote: OnceCell<Remote>,
@@ -46,13 +50,30 @@ impl Link {
     }
 
     /// Takes the client for a step. If the connection has ended or can't be opened, returns the step's answer.
-    async fn take_client(&self, ctx: &Context) -> Result<Client, Answer> {
+    async fn take_client(&self) -> Result<Client, Answer> {
         if self.remote.get().is_none() {
-            let (client, remote) = Box::pin(Client::open(ctx, self.service, self.node)).await?;
+            let (client, remote) =
+                Box::pin(Client::open(self.endpoint.as_ref().ok_or(Answer::Disconnected)?, self.service))
+                    .await?;
             self.client.set(Some(client));
             self.remote.get_or_init(|| remote);
         }
         self.client.take().filter(|_| self.is_open() && !self.is_closed.get()).ok_or(Answer::Disconnected)
+    }
+
+    /// Asks for the variables, if these calls may have set one.
+    async fn read_variables(&self, client: &mut Client, calls: &[Call]) {
+        let names: Vec<String> = self.variables.borrow().keys().cloned().collect();
+        let may_set = |call: &Call| matches!(call, Call::Sql(text) if text.contains('@') || text.to_uppercase().contains("CALL"));
+        if names.is_empty() || !calls.iter().any(may_set) {
+            return;
+        }
+
+        if let Answer::Rows { rows, .. } =
+            client.call(&Call::Sql(format!("SELECT @{}", names.join(", @")))).await
+        {
+            self.variables.replace(names.into_iter().zip(rows.into_iter().flatten()).collect());
+        }
     }
 
     async fn step(&self, mut client: Client, calls: &[Call]) -> Answer {
@@ -64,6 +85,9 @@ impl Link {
             }
         }
 
+        if answer.is_success() {
+            self.read_variables(&mut client, calls).await;
+        }
         self.is_in_transaction.set(client.is_in_transaction());
         self.client.set(Some(client));
         answer
@@ -71,7 +95,8 @@ impl Link {
 }
 
 pub struct LiveDriver {
-    pub cluster: LiveCluster,
+    pub servers: Servers,
+    passed_variables: BTreeSet<String>,
     links: Vec<Rc<Link>>,
     /// Changes with each answer.
     answered: watch::Sender<()>,
@@ -87,9 +112,10 @@ fn statements(call: &Call) -> usize {
 }
 
 impl LiveDriver {
-    pub fn new(cluster: LiveCluster) -> LiveDriver {
+    pub fn new(servers: Servers, passed_variables: BTreeSet<String>) -> LiveDriver {
         LiveDriver {
-            cluster,
+            servers,
+            passed_variables,
             links: Vec::new(),
             answered: watch::Sender::new(()),
             primary: Some(Slot::ALL[0]),
@@ -119,7 +145,7 @@ impl LiveDriver {
     async fn await_ends(&self, is_chosen: &dyn Fn(&Link) -> bool) {
         let have_ended = async || Ok(!self.links.iter().any(|link| is_chosen(link) && link.is_open()));
         // A cancellation also ends the whole run.
-        let _ = self.cluster.ctx.until_true(CLOSE_MAX * self.cluster.scale, have_ended).await;
+        let _ = self.servers.ctx().until_true(CLOSE_MAX * self.servers.scale(), have_ended).await;
     }
 
     /// Takes longer than the steps of these connections would, if they waited for nothing.
@@ -127,9 +153,9 @@ impl LiveDriver {
         let links = connections.iter().map(|id| &self.links[id.0]);
         let statements = links.clone().map(|link| link.statements.get()).max().unwrap_or_default();
         for _ in 0..OVERTAKERS_MAX.min(OVERTAKERS_MIN + statements) {
-            sleep(OVERTAKER_PAUSE * self.cluster.scale).await;
+            sleep(OVERTAKER_PAUSE * self.servers.scale()).await;
             for link in links.clone() {
-                self.cluster.round_trip(link.service, link.node).await;
+                self.servers.round_trip(link.service, link.node).await;
             }
         }
     }
@@ -141,7 +167,7 @@ impl LiveDriver {
         faults: &[Action],
     ) -> Res<bool> {
         let link = self.links[connection.0].clone();
-        let Ok(client) = timeout(MOMENT_MAX, link.take_client(&self.cluster.ctx)).await else {
+        let Ok(client) = timeout(MOMENT_MAX, link.take_client()).await else {
             return Ok(false);
         };
         if let Err(answer) = client {
@@ -176,10 +202,24 @@ impl LiveDriver {
 }
 
 impl Driver for LiveDriver {
+    fn is_single(&self) -> bool {
+        matches!(self.servers, Servers::Single(_))
+    }
+
     fn connect(&mut self, _session: &str, service: Service, node: Slot) -> ConnectionId {
+        let endpoint = match &self.servers {
+            Servers::Cluster(cluster) => Some(Endpoint::Node(cluster.ctx.clone(), node)),
+            Servers::Single(machine) => {
+                machine.server(service).map(|it| Endpoint::Single(it.port, it.login().map(str::to_owned)))
+            }
+        };
+        let names = self.passed_variables.iter().filter(|_| service == Service::Sql);
+
         self.links.push(Rc::new(Link {
             service,
             node,
+            endpoint,
+            variables: RefCell::new(names.map(|name| (name.clone(), None)).collect()),
             client: Cell::default(),
             remote: OnceCell::new(),
             is_closed: Cell::default(),
@@ -192,8 +232,7 @@ impl Driver for LiveDriver {
 
     fn send(&mut self, connection: ConnectionId, calls: Arc<[Call]>) {
         let link = self.links[connection.0].clone();
-        let ctx = self.cluster.ctx.clone();
-        self.spawn(link.clone(), calls, async move { link.take_client(&ctx).await });
+        self.spawn(link.clone(), calls, async move { link.take_client().await });
     }
 
     async fn send_with_fault(
@@ -230,6 +269,10 @@ impl Driver for LiveDriver {
         self.links[connection.0].answer.take()
     }
 
+    fn variables(&self, connection: ConnectionId) -> Variables {
+        self.links[connection.0].variables.borrow().clone()
+    }
+
     fn is_in_transaction(&self, connection: ConnectionId) -> bool {
         self.links[connection.0].is_in_transaction.get()
     }
@@ -241,16 +284,15 @@ impl Driver for LiveDriver {
             relay.hang_up();
             self.await_ends(&|other| std::ptr::eq(other, link)).await;
             // A server releases a session's locks just after it has closed the socket.
-            Box::pin(self.cluster.round_trip(link.service, link.node)).await;
+            self.servers.round_trip(link.service, link.node).await;
         }
         link.client.take();
     }
 
     async fn act(&mut self, action: &Action) -> Res<()> {
-        Box::pin(self.cluster.act(action)).await?;
+        let down = self.servers.act(action).await?;
 
-        let view = talk::view(&self.cluster.ctx.place).await?;
-        let is_down = |node: Slot| !view.node(node).state.up();
+        let is_down = |node: Slot| down.contains(&node);
         let is_primary_down = self.primary.is_some_and(is_down);
         self.await_ends(&|link| is_down(link.node) || link.service == Service::Cache && is_primary_down)
             .await;
@@ -258,7 +300,8 @@ impl Driver for LiveDriver {
     }
 
     async fn settle(&mut self) -> Res<()> {
-        let primary = cache_primary(&self.cluster.settle().await?);
+        let Servers::Cluster(cluster) = &mut self.servers else { return Ok(()) };
+        let primary = cache_primary(&cluster.settle().await?);
         if primary != self.primary {
             self.primary = primary;
             // The nodes close these connections, unless the old primary hands them over.
@@ -268,10 +311,10 @@ impl Driver for LiveDriver {
     }
 
     async fn leader(&mut self) -> Option<Slot> {
-        self.cluster.leader().await
+        self.servers.leader().await
     }
 
     async fn serving(&mut self) -> Vec<Slot> {
-        Box::pin(self.cluster.serving()).await.unwrap_or_default()
+        self.servers.serving().await
     }
 }

@@ -8,13 +8,21 @@ use plait_control::ops::fault;
 use plait_control::ports::DEFAULT_BASE;
 use plait_control::real::{self, choice};
 use plait_control::slot::Slot;
-use plait_scenario::{Action, Command, Moment, Scenario, Service};
+use plait_scenario::{Action, Command, Like, Moment, Scenario, Service};
 
 /// Steps reach the files through the nodes' sockets.
 const NO_MOUNT: &str = "files.mount=false";
 /// The keys of Plait's own services that the real servers follow too.
-const SHARED_KEYS: [&str; 5] =
-    ["sql.collation", "sql.database", "cache.auth", "cache.memory_bytes_max", "cache.password"];
+const SHARED_KEYS: [&str; 8] = [
+    "sql.collation",
+    "sql.database",
+    "sql.mode",
+    "sql.time_zone",
+    "sql.transaction_isolation",
+    "cache.auth",
+    "cache.memory_bytes_max",
+    "cache.password",
+];
 const OWN_NODES: &str = "run it on Plait's own nodes: --live";
 
 pub fn real_services(overrides: &[String]) -> Res<Vec<Service>> {
@@ -22,7 +30,31 @@ pub fn real_services(overrides: &[String]) -> Res<Vec<Service>> {
     list.map_or(Ok(Vec::new()), choice::parse)
 }
 
-fn check_command(command: &Command, real: &[Service]) -> Res<()> {
+/// Adds the real servers that `--like` stands for. `--real` overrides those of a file's `galera`, and its `plait`.
+pub fn with_real_services(scenario: &Scenario, overrides: &[String]) -> Res<Vec<String>> {
+    let mut overrides = overrides.to_vec();
+    let names_services = overrides.iter().any(|setting| setting.starts_with("real="));
+
+    match scenario.like {
+        Some(Like::Innodb) if names_services => {
+            return Err(Fail::usage(
+                "--real does not go with innodb",
+                "it starts a cluster, and innodb is one server",
+            )
+            .next("for one real MariaDB: --live")
+            .next("for Galera: --like galera --live"));
+        }
+        Some(Like::Galera) if !names_services => {
+            let mut services = vec![Service::Sql, Service::Cache];
+            services.retain(|service| first_use(scenario, *service).is_some());
+            overrides.push(format!("real={}", choice::words(&services)));
+        }
+        _ => {}
+    }
+    Ok(overrides)
+}
+
+fn check_command(command: &Command, real: &[Service], like: Option<Like>) -> Res<()> {
     if let Some(moment @ Moment::InCommit(_)) = command.moment {
         let why = "only the simulator can stop time between a log entry and its commit";
         return Err(Fail::usage(format!("`{moment}` does not work on real processes"), why)
@@ -31,6 +63,13 @@ fn check_command(command: &Command, real: &[Service]) -> Res<()> {
 
     for action in command.actions(Slot::ALL[0])? {
         match action {
+            Action::Fault(fault::Fault::PowerOff(_)) if like == Some(Like::Innodb) => {
+                return Err(Fail::usage(
+                    "`power-off` does not work on a real MariaDB",
+                    "its unsynced writes can't be taken back",
+                )
+                .next("use kill"));
+            }
             Action::Fault(fault) => {
                 fault::check_delay(&fault)?;
                 if let Some(why) = fault::needs_own_nodes(&fault)
@@ -56,7 +95,7 @@ fn check_command(command: &Command, real: &[Service]) -> Res<()> {
 
 pub fn check_items(scenario: &Scenario, real: &[Service]) -> Res<()> {
     for command in scenario.commands() {
-        check_command(command, real).map_err(|fail| command.place.locate(fail))?;
+        check_command(command, real, scenario.like).map_err(|fail| command.place.locate(fail))?;
     }
 
     if real.contains(&Service::Files)
@@ -145,7 +184,9 @@ pub fn settings(
     let mut placed: Vec<_> =
         scenario.settings.iter().map(|(line, text)| (Some(line), text.clone())).collect();
     placed.extend(of_nodes.into_iter().map(|text| (None, text)));
-    placed.retain(|(_, text)| !is_imitation(text, real));
+    placed.retain(|(_, text)| {
+        !is_imitation(text, real) && !scenario.like.is_some_and(|like| like.decides(split(text).0))
+    });
 
     let (lines, flags): (Vec<_>, Vec<String>) = placed.into_iter().unzip();
     let locate = |at: usize, fail: Fail| match lines.get(at) {

@@ -47,7 +47,7 @@ fn diff(mismatch: &Mismatch) -> Vec<String> {
     .concat()
 }
 
-fn verdict(code: Option<Code>) -> &'static str {
+pub fn verdict(code: Option<Code>) -> &'static str {
     match code {
         None => "valid",
         Some(Code::Invalid) => "invalid",
@@ -71,6 +71,22 @@ impl FileResult {
             json!({ "line": place.line, "what": what, "step": step, "expected": expected, "actual": actual });
         let details = json!({ "updated": is_updated, "failure": failure });
         FileResult { file, code: Some(Code::Invalid), text, details }
+    }
+
+    pub fn with_notes(mut self, notes: &[String]) -> FileResult {
+        if !notes.is_empty() {
+            let lines: Vec<String> = notes.iter().map(|note| format!("note: {note}")).collect();
+            let end = if self.text.ends_with('\n') { "\n" } else { "" };
+            self.text = format!("{}\n{}{end}", self.text.trim_end(), lines.join("\n"));
+            self.details["notes"] = notes.into();
+        }
+        self
+    }
+
+    /// True if it has passed on the server that decides, and failed on another.
+    fn fails_elsewhere(&self) -> bool {
+        let mut servers = self.details["servers"].as_array().into_iter().flatten();
+        self.code.is_none() && servers.any(|server| server["verdict"] == "invalid")
     }
 
     pub fn of_error(path: &Path, fail: &Fail) -> FileResult {
@@ -148,6 +164,10 @@ impl Results {
             }
             if errors > 0 {
                 totals += &format!(", {errors} with an error");
+            }
+            let elsewhere = self.all.iter().filter(|(result, _)| result.fails_elsewhere()).count();
+            if elsewhere > 0 {
+                totals += &format!("; of those that passed, {elsewhere} failed on innodb or galera");
             }
             println!("{totals}");
         }

@@ -115,11 +115,11 @@ impl Granted {
         self.incomplete.range((table, 0)..=(table, u64::MAX)).next().is_some()
     }
 
-    /// Returns whether the session holds a key in any mode.
-    pub fn holds(&self, me: u64, space: KeySpace, key: &Key) -> bool {
+    /// Returns whether the session holds a key in any mode, or in an exclusive one.
+    pub fn holds(&self, me: u64, space: KeySpace, key: &Key, only_exclusive: bool) -> bool {
         let own = self.ranges.get(&(space, me));
-        self.at(space, key).any(|lock| lock.2 == me)
-            || own.is_some_and(|it| it.shared.contains(key) || it.exclusive.contains(key))
+        self.at(space, key).any(|lock| lock.2 == me && (!only_exclusive || lock.3.is_exclusive()))
+            || own.is_some_and(|it| !only_exclusive && it.shared.contains(key) || it.exclusive.contains(key))
     }
 
     /// The keys at which a search by `me` may have to wait: the first insert of another session among `keys`, and for each

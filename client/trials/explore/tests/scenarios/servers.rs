@@ -1,0 +1,148 @@
+//! The rules of `--like`: what each server allows, and how well the imitations agree with a record of the real servers.
+
+use crate::exploring::{TABLE, finding, for_both, is_valid, verdict};
+use crate::written::passes;
+use crate::{repository, run};
+use plait_explore::SearchVerdict;
+use plait_scenario::OnMismatch;
+
+const SERVERS: [&str; 3] = ["innodb", "galera", "plait"];
+
+pub fn on(like: &str, text: &str) -> String {
+    format!("$ up --like {like}\n{text}")
+}
+
+#[test]
+fn a_guard_holds_only_on_the_servers_that_keep_it() {
+    let (read, write) = ("SELECT v INTO @v FROM t WHERE id = 1", "UPDATE t SET v = @v + 1 WHERE id = 1");
+    let (count, book) = ("SELECT COUNT(*) INTO @n FROM t", "INSERT INTO t VALUES (CONNECTION_ID() + 9, @n)");
+    let no_number_twice = "\ncheck> SELECT v FROM t WHERE id > 2 GROUP BY v HAVING COUNT(*) > 1";
+    let guards = [
+        (format!("a> BEGIN; {read}\na> {write}; COMMIT"), "", &["innodb", "galera"][..]),
+        (format!("a> BEGIN; {read} FOR UPDATE\na> {write}; COMMIT"), "", &[]),
+        (format!("a> BEGIN; {read} LOCK IN SHARE MODE\na> {write}; COMMIT"), "", &[]),
+        (format!("a> BEGIN; {read} FOR UPDATE; {count}\na> {book}; COMMIT"), no_number_twice, &["galera"]),
+        (
+            format!("a> DO GET_LOCK('a', 30); {count}\na> {book}; DO RELEASE_LOCK('a')"),
+            no_number_twice,
+            &["galera"],
+        ),
+        (format!("a> LOCK TABLES t WRITE; {count}\na> {book}; UNLOCK TABLES"), no_number_twice, &["galera"]),
+    ];
+
+    for (steps, check, failing) in guards {
+        for like in SERVERS {
+            let text = on(like, &(for_both(TABLE, &steps) + check));
+            if failing.contains(&like) {
+                assert!(!finding(&text, "none").has_fault());
+            } else {
+                is_valid(&text, "none");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_replicated_write_aborts_each_local_holder_in_its_way() {
+    let schema = "setup> CREATE TABLE t (id INT PRIMARY KEY, k INT UNIQUE, v INT); INSERT INTO t VALUES (10, 1, 0), (20, 2, 0)";
+    for (lock, write, answer) in [
+        ("SELECT v FROM t WHERE id = 10 FOR UPDATE", "UPDATE t SET v = 1 WHERE id = 10", "error 1213"),
+        ("SELECT v FROM t WHERE id = 10 LOCK IN SHARE MODE", "DELETE FROM t WHERE id = 10", "error 1213"),
+        ("SELECT v FROM t WHERE id = 15 FOR UPDATE", "INSERT INTO t VALUES (16, 3, 0)", "error 1213"),
+        ("UPDATE t SET v = 1 WHERE k = 1", "UPDATE t SET v = v + 1 WHERE id = 10", "error 1213"),
+        ("INSERT INTO t VALUES (30, 3, 0)", "INSERT INTO t VALUES (31, 3, 0)", "error 1213"),
+        ("SELECT v FROM t WHERE id = 10 FOR UPDATE", "UPDATE t SET v = 1 WHERE id = 20", "ok"),
+        ("SELECT v FROM t WHERE id = 10", "UPDATE t SET v = 1 WHERE id = 10", "ok"),
+    ] {
+        for next in ["SELECT 1", "COMMIT", "ROLLBACK"] {
+            let steps = format!("a@n1> BEGIN; {lock}\nb@n2> {write}\nok 1\na> {next}\n{answer}\na> COMMIT");
+            passes(&on("galera", &format!("{schema}\n{steps}")));
+        }
+    }
+}
+
+#[test]
+fn an_aborted_holder_lets_its_waiters_go_on() {
+    let steps = "a@n1> BEGIN; SELECT v FROM t FOR UPDATE\nc@n1> UPDATE t SET v = 7 WHERE id = 2\nwaits\n\
+                 b@n2> UPDATE t SET v = 1 WHERE id = 1\nc: ok 1\na> COMMIT\nerror 1213";
+    passes(&on("galera", &format!("{TABLE}{steps}")));
+}
+
+#[test]
+fn at_read_committed_an_imitated_search_goes_on_where_it_has_waited() {
+    let begin = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN";
+    for (like, count) in [("innodb", 2), ("galera", 2), ("plait", 3)] {
+        let steps = format!(
+            "setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (10, 0), (20, 0)\n\
+             a@n1> {begin}; UPDATE t SET v = 1 WHERE id = 20\nb@n1> {begin}; UPDATE t SET v = 2 WHERE id BETWEEN 10 AND 20\n\
+             waits\na> INSERT INTO t VALUES (15, 1); COMMIT\nb: ok {count}\nb> COMMIT"
+        );
+        passes(&on(like, &steps));
+    }
+}
+
+#[test]
+fn one_server_has_one_node_and_ids_in_steps_of_one() {
+    let text = "setup> CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY)\na@n1> INSERT INTO o VALUES (), ()\n\
+                b@n3> INSERT INTO o VALUES ()\nb:cache> SET k 1\n$ kill leader\n$ up\ncheck> SELECT id FROM o\n(1) (2) (3)\n\
+                check:cache> GET k\n(1)";
+    passes(&on("innodb", text));
+
+    let fail = run(&on("innodb", "$ cut n2\na> DO 1"), OnMismatch::Stop).err().expect("there is no n2");
+    assert!(fail.what.starts_with("s.plait:2: ") && !fail.next.is_empty(), "{fail:?}");
+}
+
+#[test]
+fn one_server_can_end_between_two_commits() {
+    let text = on(
+        "innodb",
+        &format!("{TABLE}a> UPDATE t SET v = 1 WHERE id = 1\na> UPDATE t SET v = 1 WHERE id = 2"),
+    );
+    is_valid(&text, "none");
+    assert!(finding(&text, "all").has_fault());
+}
+
+#[test]
+fn only_galera_can_lose_a_write_to_the_cache_or_read_a_stale_row() {
+    let stale = format!(
+        "{TABLE}a> UPDATE t SET v = 1 WHERE id = 1; DO 1\na:cache> RPUSH jobs 1\n\
+                         b:cache> BLPOP jobs 5\nb> UPDATE t SET v = 0 WHERE FALSE; SELECT v INTO @v FROM t WHERE id = 1\n\
+                         b> INSERT INTO t VALUES (3, @v)\ncheck> SELECT v FROM t WHERE id = 3 AND v = 0"
+    );
+    is_valid(&on("galera", &stale), "none");
+    finding(&on("galera", &stale), "slow");
+
+    let lost = format!("{TABLE}a:cache> SET k 1\na> UPDATE t SET v = 1\ncheck:cache> EXISTS k\n(1)");
+    finding(&on("galera", &lost), "cut");
+}
+
+/// The scenarios of the record whose verdict on `like` differs from the real one.
+fn disagreements(like: &str) -> Vec<String> {
+    let record = std::fs::read_to_string(repository().join("tests/fixtures/imitations.txt")).unwrap();
+    let blocks: Vec<&str> = record.split("# seed ").skip(1).collect();
+    assert_eq!(blocks.len(), 400);
+
+    let differs = |block: &str| {
+        let (heading, text) = block.split_once('\n').unwrap();
+        let real = heading.split_once(like).unwrap().1.split(',').next().unwrap().trim();
+        let imitated = match verdict(&on(like, text), "none") {
+            SearchVerdict::Valid => "valid",
+            SearchVerdict::Invalid(_) => "invalid",
+            SearchVerdict::Unknown(_) => "unknown",
+        };
+        (real.replace("retry", "valid") != imitated).then(|| format!("seed {heading}; imitated {imitated}"))
+    };
+    blocks.into_iter().filter_map(differs).collect()
+}
+
+#[test]
+fn innodb_gets_the_recorded_verdicts_of_mariadb() {
+    let differing = disagreements("innodb");
+    assert!(differing.len() <= 4, "{differing:#?}");
+}
+
+#[test]
+fn galera_gets_the_recorded_verdicts_of_the_real_one() {
+    let differing = disagreements("galera");
+    assert!(differing.len() <= 4, "{differing:#?}");
+}

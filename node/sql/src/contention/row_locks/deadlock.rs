@@ -1,0 +1,85 @@
+//! Remembers the locks of a node's newest deadlock, and puts them into words.
+
+use super::{Needed, RowLockTable};
+use plait_store::key::{self, Key};
+use plait_store::txn::locks::KeySpace;
+use plait_store::{LockMode, Store, names};
+
+/// One wait of a cycle.
+#[derive(Debug)]
+pub(super) struct Link {
+    connection: i64,
+    space: KeySpace,
+    key: Key,
+    wanted: LockMode,
+    /// The lock of the next session in the cycle. `None` if that one only stands in line before this one.
+    held: Option<LockMode>,
+}
+
+/// One wait of a deadlock. It is for the session of the next wait, and the last one is for that of the first.
+#[derive(Debug)]
+pub struct DeadlockWait {
+    /// The answer of `CONNECTION_ID()` in the session that waits.
+    pub connection: i64,
+    /// As in "for an exclusive lock on row 2 of account".
+    pub wanted: String,
+    /// As in "holds a shared lock on it".
+    pub held: &'static str,
+}
+
+fn wanted_text(link: &Link, store: &Store) -> String {
+    let (table, index) = link.space;
+    let name = store.name_of(table).unwrap_or_default();
+    let index = index.and_then(|at| store.table(name, store.applied())?.def.indexes.get(at));
+    let (name, key) = (names::dotted(name.to_owned()), key::show(&link.key));
+
+    let place = match index {
+        _ if link.wanted.is_of_table() => format!("the table {name}"),
+        Some(index) => format!("entry {key} in the index {} of {name}", index.name),
+        None => format!("row {key} of {name}"),
+    };
+    match link.wanted {
+        LockMode::Insert => format!("to insert {place}"),
+        mode if mode.letter().ends_with('X') => format!("for an exclusive lock on {place}"),
+        _ => format!("for a shared lock on {place}"),
+    }
+}
+
+fn held_text(held: Option<LockMode>) -> &'static str {
+    match held {
+        None => "stands in line for it first",
+        Some(LockMode::Gap) => "has locked that gap",
+        Some(LockMode::Insert) => "has inserted it",
+        Some(LockMode::Parent) => "holds a shared lock on it for a foreign key",
+        Some(mode) if mode.letter().ends_with('X') => "holds an exclusive lock on it",
+        Some(_) => "holds a shared lock on it",
+    }
+}
+
+impl RowLockTable {
+    /// `cycle` begins with the victim. Each of its sessions waits for a key.
+    pub(super) fn note_deadlock(&mut self, cycle: &[u64]) {
+        let link = |(session, next): (&u64, &u64)| {
+            let Needed { space, ref key, mode } = self.waiting[session].needed;
+            let mut holders = self.granted.against(*session, space, key, mode);
+            Link {
+                connection: self.transactions.get(session).map_or(0, |it| it.connection),
+                space,
+                key: key.clone(),
+                wanted: mode,
+                held: holders.find(|(holder, _)| holder == next).map(|(_, held)| held),
+            }
+        };
+        self.latest_deadlock = cycle.iter().zip(cycle.iter().cycle().skip(1)).map(link).collect();
+    }
+
+    /// The waits of the newest deadlock, beginning with that of its victim.
+    pub fn latest_deadlock(&self, store: &Store) -> Vec<DeadlockWait> {
+        let describe = |link: &Link| DeadlockWait {
+            connection: link.connection,
+            wanted: wanted_text(link, store),
+            held: held_text(link.held),
+        };
+        self.latest_deadlock.iter().map(describe).collect()
+    }
+}
