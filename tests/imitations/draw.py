@@ -44,6 +44,7 @@ def read(draw):
     return draw.choice([
         f"SELECT COALESCE(SUM(v), 0) INTO @x {where}",
         f"SELECT COUNT(v) INTO @x {where}",
+        f"SELECT COUNT(*) INTO @x {where}",
         f"SELECT id, v {where} ORDER BY id",
     ]) + draw.choice(LOCKS)
 

@@ -109,7 +109,7 @@ fn the_verdict_has_a_row_for_each_server_and_the_named_one_decides() {
         "--like oracle",
         "--like innodb --set read=local",
         "--explore --like innodb --faults cut",
-        "--forbid x",
+        "--forbid DEDLOCK",
     ] {
         folder.test(&format!("{line} lost.plait"), 2);
     }

@@ -577,7 +577,7 @@ pub(crate) fn local(config: &Config) -> Local {
         .with_held_max(config.limits.held_bytes_max)
         .with_budget(config.limits.budget.clone());
     local.piece_bytes = config.limits.writeset_piece_bytes;
-    local.queues.queues_upgrades = config.galera_compat;
+    local.queues.imitates_mariadb = config.galera_compat;
     if config.single || config.has_dense_ids {
         local = local.with_dense_ids();
     }

@@ -116,7 +116,10 @@ impl Files<'_> {
                 bytes.resize(bytes.len() + part.bytes as usize, 0);
                 continue;
             };
-            self.ask(Ask::Fetch { chunks: vec![chunk] }).await?;
+            // That request drops the node's own copy, and a single node has no other.
+            if !self.0.look().world.plan().single {
+                self.ask(Ask::Fetch { chunks: vec![chunk] }).await?;
+            }
             let whole =
                 self.0.until(crate::SECOND, |stage| stage.world.chunk(self.1.slot, &chunk.name)).await;
             bytes.extend(&whole.ok_or_else(|| failed(Errno::Io))?[from as usize..][..part.bytes as usize]);

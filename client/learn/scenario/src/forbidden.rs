@@ -1,8 +1,17 @@
 //! The errors that no session may get: `check> no deadlock`, `check> no error 1062`, and the option `--forbid`.
 
-use crate::{Answer, Event, Mismatch, Scenario, Step};
+use crate::{Answer, Event, Mismatch, Scenario, Service, Step};
 use plait_words::fail::{Fail, Res};
 use std::fmt;
+
+/// The first words of the cache's errors, beside those that begin with E, as each errno does.
+const OF_CACHE: [&str; 9] =
+    ["BUSY", "BUSYGROUP", "BUSYKEY", "NOGROUP", "NOSCRIPT", "OOM", "READONLY", "WATCH", "WRONGTYPE"];
+
+fn no_such_error(word: &str) -> Fail {
+    Fail::usage(format!("'{word}' can't be forbidden"), "it is not the name of an error")
+        .next("use deadlock, error, a number such as 1062, or a word of the cache such as WATCH")
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Forbidden {
@@ -21,8 +30,7 @@ impl Forbidden {
             "deadlock" => Ok(Forbidden::Deadlock),
             "error" => Ok(Forbidden::Error(None)),
             _ if is_number || is_name => Ok(Forbidden::Error(Some(word.to_owned()))),
-            _ => Err(Fail::usage(format!("'{word}' can't be forbidden"), "it is not the name of an error")
-                .next("use deadlock, error, a number such as 1062, or a word of the cache such as WATCH")),
+            _ => Err(no_such_error(word)),
         }
     }
 
@@ -65,6 +73,25 @@ impl fmt::Display for Forbidden {
 }
 
 impl Scenario {
+    /// Refuses a forbidden word that no step can get, because it is probably misspelt. A script's own word stands in its text.
+    pub fn need_possible_errors(&self) -> Res<()> {
+        let is_possible = |word: &str| {
+            word.starts_with(|first: char| first == 'E' || first.is_ascii_digit())
+                || OF_CACHE.contains(&word)
+                || self
+                    .setup
+                    .iter()
+                    .chain(self.steps())
+                    .any(|step| step.service == Service::Cache && step.text.contains(word))
+        };
+
+        let words = self
+            .forbidden
+            .iter()
+            .filter_map(|rule| if let Forbidden::Error(word) = rule { word.as_deref() } else { None });
+        words.filter(|word| !is_possible(word)).map(no_such_error).next().map_or(Ok(()), Err)
+    }
+
     /// The first step of a history whose error is forbidden, with its answer and that rule.
     pub fn forbidden_error<'a>(
         &'a self,

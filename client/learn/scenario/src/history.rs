@@ -92,16 +92,19 @@ impl Event {
     /// The answer for a reader: with the values of its variables, and with the cause of an error. `answer_text` writes the
     /// answer itself. `None` if there is nothing to say.
     pub fn shown(&self, answer_text: &dyn Fn(&Answer) -> String) -> Option<String> {
-        let (step, answer, variables) = match self {
+        let (step, answer, values) = match self {
             Event::Step { step, answer, variables, .. }
-            | Event::LateAnswer { step, answer, variables, .. } => (step, answer, variables_text(variables)),
-            Event::Check { step, answer, .. } => (step, answer, String::new()),
+            | Event::LateAnswer { step, answer, variables, .. } => (step, answer, variables),
+            Event::Check { step, answer, .. } => (step, answer, &Variables::new()),
             _ => return None,
         };
+        let variables = variables_text(values);
 
         // The count of SELECT … INTO looks like its value.
         let is_only_count = matches!(answer, Answer::Done(_)) && !step.writes();
+        let is_left_out = step.passing.as_ref().is_some_and(|it| it.calls(values).is_empty());
         Some(match answer.cause() {
+            None if is_left_out && answer.is_success() => format!("not sent: {variables}"),
             Some(cause) => format!("{answer}: {cause}"),
             None if variables.is_empty() => answer_text(answer),
             None if is_only_count => variables,

@@ -203,6 +203,8 @@ impl<'a> Parser<'a> {
                 "to send that text, put it in quotes",
             ));
         }
+        // A routine or a trigger of the set-up may have set one.
+        known.extend(self.scenario.setup.iter().flat_map(|it| it.sql_variables()).map(|(name, _)| name));
         passing.need_known(known)?;
         known.extend(passing.targets().iter().cloned());
         Ok(Some(passing))
@@ -315,7 +317,10 @@ impl<'a> Parser<'a> {
                 option.strip_prefix("--like=")
             };
             if let Some(word) = like {
-                self.scenario.like = Some(word.parse()?);
+                let like = word.parse()?;
+                if self.scenario.like.replace(like).is_some_and(|earlier| earlier != like) {
+                    return Err(misplaced("an earlier line names another server", "keep one of them"));
+                }
                 continue;
             }
 
@@ -445,7 +450,7 @@ impl Scenario {
         }
         parser.need_no_fault()?;
 
-        let scenario = parser.scenario;
+        let mut scenario = parser.scenario;
         if scenario.steps().chain(scenario.checks()).next().is_none() {
             return Err(Fail::usage(
                 format!("{name}: this scenario tests nothing"),
@@ -453,6 +458,8 @@ impl Scenario {
             )
             .next("add a step, such as: ada> SELECT 1"));
         }
+
+        scenario.notes.extend(scenario.unset_variables());
         Ok(scenario)
     }
 }

@@ -53,8 +53,9 @@ impl Session {
             touched.extend(
                 passing.used().map(|name| (name.clone(), self.variables.get(name).cloned().flatten())),
             );
-            touched.extend(passing.results(answer));
-            self.unsent.extend(passing.results(answer));
+            let results = passing.results(answer, &self.variables);
+            touched.extend(results.clone());
+            self.unsent.extend(results);
         } else if !of_connection.is_empty() || step.service == Service::Sql && step.text.contains('@') {
             for (name, _) in step.sql_variables().into_iter().filter(|(_, is_target)| *is_target) {
                 let value = of_connection.remove(&name).flatten();

@@ -4,7 +4,7 @@
 //! Invariant: a value stays one word for the cache and one literal for SQL, whatever its bytes are.
 
 use crate::answer::cell_text;
-use crate::{Answer, Call, Step};
+use crate::{Answer, Call, Scenario, Service, Step};
 use plait_base::lexer::{Kind, Lexer, Token};
 use plait_words::fail::{Fail, Res};
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,11 +97,15 @@ impl Passing {
             .collect()
     }
 
-    /// The values that `INTO` takes from an answer: the cells in their order, and NULL beyond those.
-    pub(crate) fn results(&self, answer: &Answer) -> Variables {
-        let rows = if let Answer::Rows { rows, .. } = answer { &rows[..] } else { &[] };
-        let cells = rows.iter().flatten().cloned().chain(std::iter::repeat(None));
-        self.targets.iter().cloned().zip(cells).collect()
+    /// The values that `INTO` takes from an answer: the cells in their order, and NULL beyond those. `variables` are those
+    /// with which the step was sent.
+    pub(crate) fn results(&self, answer: &Answer, variables: &Variables) -> Variables {
+        let cells: Vec<Option<Vec<u8>>> = match answer {
+            Answer::Rows { rows, .. } => rows.concat(),
+            _ if self.calls(variables).is_empty() => Vec::new(),
+            _ => vec![Some(b"OK".to_vec())],
+        };
+        self.targets.iter().cloned().zip(cells.into_iter().chain(std::iter::repeat(None))).collect()
     }
 }
 
@@ -118,6 +122,43 @@ fn literal(value: Option<&[u8]>) -> String {
 pub(crate) fn assignment(variables: &Variables) -> Call {
     let items = variables.iter().map(|(name, value)| format!("@{name} = {}", literal(value.as_deref())));
     Call::Sql(format!("SET {}", items.collect::<Vec<_>>().join(", ")))
+}
+
+impl Scenario {
+    /// A note for each variable that a session reads, but that nothing can have set.
+    pub(crate) fn unset_variables(&self) -> Vec<String> {
+        let names = |step: &Step| -> Vec<String> {
+            match (&step.passing, step.service) {
+                (Some(passing), _) => passing.targets().to_vec(),
+                (None, Service::Sql) => step.sql_variables().into_iter().map(|(name, _)| name).collect(),
+                _ => Vec::new(),
+            }
+        };
+        let may_set = |step: &Step| {
+            let is_setting = |words: &Vec<String>| ["SET", "CALL", "CREATE", "GET"].contains(&&*words[0]);
+            step.service != Service::Sql || step.text.contains(":=") || step.keywords().iter().any(is_setting)
+        };
+
+        // A routine or a trigger of the set-up can set a variable of any session.
+        let of_routines: BTreeSet<String> = self.setup.iter().flat_map(|step| names(step)).collect();
+        let mut known = BTreeSet::new();
+        let mut notes = Vec::new();
+        for step in self.steps() {
+            if may_set(step) {
+                known.extend(names(step).into_iter().map(|name| (&step.session, name)));
+                continue;
+            }
+            for (name, is_target) in step.sql_variables() {
+                if known.insert((&step.session, name.clone())) && !is_target && !of_routines.contains(&name) {
+                    notes.push(format!(
+                        "{}: @{name} is NULL, because no earlier step of {} sets it.",
+                        step.place, step.session
+                    ));
+                }
+            }
+        }
+        notes
+    }
 }
 
 impl Step {

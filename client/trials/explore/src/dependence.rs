@@ -7,7 +7,7 @@
 //! Source: Flanagan and Godefroid, "Dynamic Partial-Order Reduction for Model Checking Software", 2005; Dwyer, Hatcliff, Robby and
 //! Ranganath, "Exploiting Object Escape and Locking Information in Partial-Order Reductions", 2004.
 
-use crate::sessions::Sessions;
+use crate::sessions::{Session, Sessions};
 use plait_play::scenario::{Access, AccessKind, Footprint};
 use plait_scenario::Service;
 use std::collections::{BTreeMap, BTreeSet};
@@ -162,6 +162,14 @@ impl Dependences {
 
     pub fn is_shared(&self, step: StepId) -> bool {
         self.shared.contains(&step)
+    }
+
+    /// True if a step that others might notice, to judge by its text, has never conflicted.
+    pub fn has_private_steps(&self, sessions: &Sessions) -> bool {
+        let ids =
+            |(session, own): (u8, &Session)| (0..own.steps.len() as u16).map(move |step| (session, step));
+        let mut all = (0..).zip(&sessions.all).flat_map(ids);
+        sessions.all.len() > 1 && all.any(|id| !sessions.step(id).is_local && !self.is_shared(id))
     }
 
     /// True if the search has nothing to choose before this step.

@@ -154,7 +154,7 @@ impl Finding {
         if !self.has_fault() {
             scenario.forbidden.iter().for_each(|rule| draft.push(format!("check> {rule}")));
         }
-        if sessions.must_be_serial() {
+        if sessions.must_be_serial() && self.cause != Cause::Error {
             draft.push("check> serial");
         }
 

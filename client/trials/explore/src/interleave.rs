@@ -18,8 +18,8 @@ const BLOCKED_MAX: Patience = Patience::UpTo(Duration::from_secs(3));
 /// So many keys can expire before a step: those that end first, among those that have this time left.
 const EXPIRING_MAX: usize = 8;
 const EXPIRING_LEFT_MS: u64 = 50;
-/// A slow node applies a commit later than any session can send its next steps, but still hears its leader in time.
-const SLOW_DELAY: &str = "--delay=100ms";
+/// A slow node loses its lease, so that no commit waits for it. It still serves, and applies each commit after the next steps.
+const SLOW_DELAY: &str = "--delay=250ms";
 
 /// The steps that get no turn of their own.
 #[derive(Debug, Clone)]

@@ -3,7 +3,7 @@
 //! A `schedule` names the choices of one run, and `interleave` makes that run on a new simulated cluster. Each choice that the run could
 //! have made differently gives another schedule. `search` tries them on all cores, the simplest first. The scenario's checks judge a
 //! run, or else `serial` does. `finding` writes the first wrong run as a `table` and as a scenario, which `written` runs.
-//! `dependence` learns which steps concern other sessions, so that the search skips orders that can't differ. `errors` counts
+//! `dependence` learns which steps concern other sessions, so that the search skips orders that should not differ. `errors` counts
 //! those that have ended a session. `sample` tries a few random schedules in place of all.
 //!
 //! Invariant: the verdict depends neither on the number of threads nor on their speed, unless the time runs out.

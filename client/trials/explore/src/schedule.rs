@@ -140,6 +140,23 @@ impl Schedule {
         placements.into_iter().map(begin).collect()
     }
 
+    /// A few schedules that switch at nearly each of `steps` steps: in strict turns, and at random.
+    pub fn spot_checks(sessions: usize, steps: usize, bounds: &Bounds) -> Vec<Schedule> {
+        let mut placements = vec![vec![LEADER; sessions]];
+        placements.extend(bounds.nodes().get(..sessions).map(<[Slot]>::to_vec));
+
+        let mut all = Vec::new();
+        for nodes in placements {
+            let plain = Schedule { nodes, order: Vec::new(), disturbance: None, preemptions: 0, seed: None };
+            for first in 0..sessions {
+                let order = (first..first + steps).map(|turn| (turn % sessions) as u8).collect();
+                all.push(Schedule { order, ..plain.clone() });
+            }
+            all.extend([0, 2].map(|seed| Schedule { seed: Some(seed), ..plain.clone() }));
+        }
+        all
+    }
+
     /// True if each session is on the node of an earlier one, or on the lowest free node.
     fn takes_nodes_in_order(&self) -> bool {
         let is_next = |(at, node): (usize, &Slot)| {

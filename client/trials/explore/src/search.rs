@@ -55,6 +55,8 @@ pub struct Exploration {
     pub runs_with_fault: u64,
     /// True if the bounds on preemptions have left out a schedule.
     pub is_bounded: bool,
+    /// True if a step has got no orders of its own, because it has never met another session's rows or locks.
+    pub has_private_steps: bool,
     pub errors: ErrorTally,
     /// The keys that had a time to live before a step of the cache.
     pub expiring_keys: BTreeSet<String>,
@@ -160,7 +162,7 @@ impl<'a> Search<'a> {
         let (recording, course) = self.run(schedule)?;
         let Course { turns, executed } = course?;
         self.observer.ran(&recording);
-        if schedule.order.is_empty() {
+        if schedule.order.is_empty() && schedule.seed.is_none() {
             need_working_checks(&recording)?;
         }
 
@@ -173,7 +175,7 @@ impl<'a> Search<'a> {
                 .push(outcome.failure.as_ref().map(|it| format!("line {} gets {}", line(), it.explained())));
         }
 
-        let is_learning = matches!(self.pruning, Pruning::ByRuns(_)) && !schedule.has_fault();
+        let is_learning = !matches!(self.pruning, Pruning::None) && !schedule.has_fault();
         let mistake = errors::mistake(self.sessions, &recording.history).filter(|_| !schedule.has_fault());
         Ok(Attempt {
             successors: schedule.successors(&turns, &self.bounds),
@@ -348,15 +350,46 @@ impl Explorer<'_> {
         self.frontier = Frontier::first(self.search.sessions, &self.search.bounds);
     }
 
+    /// Makes a few runs that give private steps turns too, because these may depend on something else than rows, such as the
+    /// order of generated ids. Returns true if the search has ended, or has begun again.
+    fn check_private_steps(&mut self, threads: usize) -> Res<bool> {
+        let Search { sessions, bounds, .. } = &self.search;
+        self.result.has_private_steps = bounds.is_pruned && self.known.has_private_steps(sessions);
+        if !self.result.has_private_steps {
+            return Ok(false);
+        }
+
+        let batch = Schedule::spot_checks(sessions.all.len(), sessions.scenario.steps().count(), bounds);
+        let pruning = std::mem::replace(&mut self.search.pruning, Pruning::ByText);
+        let mut has_learned = false;
+        for (schedule, attempt) in batch.iter().zip(self.search.attempts(&batch, threads, &|_| true)) {
+            has_learned |= self.take(schedule, Attempt { successors: Vec::new(), ..attempt? });
+            if !matches!(self.result.verdict, SearchVerdict::Valid) {
+                return Ok(true);
+            }
+        }
+
+        self.search.pruning = pruning;
+        if has_learned {
+            self.begin_again();
+        }
+        Ok(has_learned)
+    }
+
     /// Returns the verdict, unless the last run has given it.
     fn run(&mut self, limits: Limits) -> Res<Option<SearchVerdict>> {
         let began = Instant::now();
-        loop {
+        let mut has_checked = false;
+        while matches!(self.result.verdict, SearchVerdict::Valid) {
             let batch = self.next_batch();
-            if batch.first().is_none_or(Schedule::has_fault)
-                && let Some(verdict) = self.never_succeeded()
-            {
-                return Ok(Some(verdict));
+            if !has_checked && batch.first().is_none_or(Schedule::has_fault) {
+                if self.check_private_steps(limits.threads)? {
+                    continue;
+                }
+                if let Some(verdict) = self.never_succeeded() {
+                    return Ok(Some(verdict));
+                }
+                has_checked = true;
             }
             if batch.is_empty() {
                 return Ok(None);
@@ -389,6 +422,7 @@ impl Explorer<'_> {
                 self.begin_again();
             }
         }
+        Ok(None)
     }
 }
 
@@ -416,6 +450,7 @@ pub fn explore(
             runs: 0,
             runs_with_fault: 0,
             is_bounded: false,
+            has_private_steps: false,
             errors: ErrorTally::default(),
             expiring_keys: BTreeSet::new(),
         },

@@ -68,13 +68,20 @@ fn is_local(step: &Step, is_queuing: &mut bool) -> bool {
     is_local
 }
 
+/// True for MULTI, some commands and EXEC.
+fn is_one_transaction(step: &Step) -> bool {
+    let is = |call: &Call, name: &str| matches!(call, Call::Cache(words) if words[0].eq_ignore_ascii_case(name.as_bytes()));
+    is(&step.calls[0], "MULTI")
+        && step.calls.iter().position(|call| is(call, "EXEC")) == Some(step.calls.len() - 1)
+}
+
 fn is_compound(step: &Step) -> bool {
     match step.service {
         Service::Sql => {
             step.has_keyword("CALL")
                 || step.keywords().iter().filter(|it| !is_local_statement(it)).count() > 1
         }
-        Service::Cache | Service::Files => step.calls.len() > 1,
+        Service::Cache | Service::Files => step.calls.len() > 1 && !is_one_transaction(step),
     }
 }
 

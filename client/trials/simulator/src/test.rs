@@ -31,6 +31,7 @@ fn forbidden(args: &Args) -> Res<Vec<Forbidden>> {
 fn with_options(mut scenario: Scenario, args: &Args) -> Res<Scenario> {
     scenario.like = args.like.or(scenario.like);
     scenario.forbidden.extend(forbidden(args)?);
+    scenario.need_possible_errors()?;
 
     let like = scenario.like.unwrap_or(Like::Plait);
     match args.settings().iter().find(|it| like.decides(it.split('=').next().unwrap_or_default().trim())) {

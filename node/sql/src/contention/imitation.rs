@@ -2,6 +2,7 @@
 //!
 //! - A write of another node aborts each local transaction whose lock is in its way ([`Session::abort`]).
 //! - An autocommit statement that loses a deadlock does not run again.
+//! - The lock table has two more kinds of deadlock (`RowLockTable::imitates_mariadb`).
 //! - At `READ COMMITTED`, a statement goes on where it has waited ([`WaitPoint`]).
 //!
 //! `tests/imitations` compares these rules with MariaDB and Galera.

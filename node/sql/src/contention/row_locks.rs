@@ -43,8 +43,9 @@ pub struct RowLockTable {
     called: Vec<u64>,
     /// The waits of the newest cycle, beginning with that of its victim.
     latest_deadlock: Vec<deadlock::Link>,
-    /// True if a holder of a shared lock stands in line for an exclusive one, as in MariaDB. That is a deadlock if anybody waits.
-    pub queues_upgrades: bool,
+    /// True if the table has two more of MariaDB's deadlocks. A holder of a shared lock stands in line for an exclusive one.
+    /// And sessions that have waited to insert one key get their locks together, so that each keeps the other out.
+    pub imitates_mariadb: bool,
     /// This node's part in the queues of the whole cluster.
     pub cluster: Member,
 }
@@ -83,6 +84,8 @@ struct Waiter {
     needed: Needed,
     since: Wall,
     state: State,
+    /// True if it wants to insert a key that another session has inserted.
+    is_duplicate: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -186,7 +189,7 @@ impl RowLockTable {
     /// and so does a holder that wants a stronger mode.
     fn ahead(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
         let line = self.lines.get(&(space, key.clone()));
-        let only_exclusive = self.queues_upgrades && mode.is_exclusive();
+        let only_exclusive = self.imitates_mariadb && mode.is_exclusive();
         let line =
             line.filter(|_| mode != LockMode::Insert && !self.granted.holds(me, space, key, only_exclusive));
         line.into_iter().flatten().copied().take_while(move |other| *other != me).filter(move |other| {
@@ -224,7 +227,13 @@ impl RowLockTable {
     pub(crate) fn enqueue(&mut self, me: u64, needed: Needed, now: Wall) -> RowLock {
         self.stop_waiting(me);
         self.lines.entry((needed.space, needed.key.clone())).or_default().push(me);
-        self.waiting.insert(me, Waiter { needed, since: now, state: State::Waiting });
+        let is_duplicate = self.imitates_mariadb
+            && needed.mode == LockMode::Insert
+            && self
+                .granted
+                .against(me, needed.space, &needed.key, needed.mode)
+                .any(|it| it.1 == LockMode::Insert);
+        self.waiting.insert(me, Waiter { needed, since: now, state: State::Waiting, is_duplicate });
         let mut answer = RowLock::Waits;
         while let Some(cycle) = self.cycle(me) {
             self.counters.deadlocks += 1;
@@ -307,9 +316,22 @@ impl RowLockTable {
         self.counters.current_waits = blocked.len() as u64;
         for session in free {
             self.waiting.get_mut(&session).expect("it stands in a line").state = State::Called;
+            if self.imitates_mariadb {
+                self.grant_at_once(session);
+            }
             if !zoo::on(Bug::WaiterForgotten) {
                 self.called.push(session);
             }
+        }
+    }
+
+    /// Gives a called session the lock with which InnoDB looks for a duplicate. If the row has gone, its gap inherits that.
+    fn grant_at_once(&mut self, session: u64) {
+        let Waiter { needed: Needed { space, ref key, mode }, is_duplicate, .. } = self.waiting[&session];
+        if is_duplicate {
+            self.granted.add_range(session, space, KeyRange::between(key, key), LockMode::Gap);
+        } else if mode == LockMode::Shared && !key.is_empty() {
+            self.granted.add_key(session, space, key.clone(), mode);
         }
     }
 
@@ -484,7 +506,7 @@ impl RowLockTable {
             cluster,
             counters,
             last_transaction: self.last_transaction,
-            queues_upgrades: self.queues_upgrades,
+            imitates_mariadb: self.imitates_mariadb,
             ..RowLockTable::default()
         };
     }

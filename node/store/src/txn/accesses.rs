@@ -3,8 +3,8 @@
 //! Invariant: the list may have more keys than a statement's result depends on, but never fewer.
 
 use crate::conflicts::LockMode;
-use crate::txn::Txn;
 use crate::txn::locks::{KeyRange, KeySpace, Wanted};
+use crate::txn::{Scan, Txn};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AccessKind {
@@ -51,6 +51,21 @@ impl Txn {
             Some(_) => AccessKind::Shared,
         };
         accesses.push(Access::Keys { space, keys: keys(), kind });
+    }
+
+    /// Lists a scan's whole range when it begins.
+    pub(super) fn access_for_scan(&mut self, scan: &Scan, mode: Option<LockMode>) {
+        if scan.last.is_some() {
+            return;
+        }
+
+        // The index of a FULLTEXT key has no locks, so its search stands for the whole table.
+        let (index, from, to) = if scan.is_fulltext() {
+            (None, &[][..], None)
+        } else {
+            (scan.index, &*scan.from, scan.to.as_ref())
+        };
+        self.access((scan.info.id, index), mode, || KeyRange { from: from.to_vec(), to: to.cloned() });
     }
 
     pub(super) fn access_for_lock(&mut self, space: KeySpace, wanted: &Wanted) {

@@ -6,7 +6,7 @@
 
 use crate::store::Store;
 use crate::table::{Table, TableInfo};
-use crate::txn::locks::Locking;
+use crate::txn::locks::{KeyRange, Locking};
 use crate::txn::scan::Ahead;
 use crate::txn::{Isolation, Scan, Txn, Walk};
 use crate::{index, key};
@@ -55,6 +55,8 @@ impl Txn {
         {
             return None;
         }
+        self.access_for_scan(scan, None);
+
         let mut entries = Ahead::new(scan.rest().map(|rest| index.entries.keys(rest)), scan.backwards);
         let (mut last, mut ended) = (None, Walk::End);
         let at = self.at();
@@ -65,6 +67,11 @@ impl Txn {
             }
             *budget -= 1;
             last = Some(entry);
+            // `each` may ask for the row.
+            self.access((info.id, None), None, || {
+                let key = index::split(def, entry).1;
+                KeyRange::between(key, key)
+            });
             if self.unlocked.tracks(info.id) {
                 self.unlocked.key(info.id, index::split(def, entry).1);
             }
@@ -98,6 +105,7 @@ impl Txn {
         let values = store.first_values(info, index, max)?;
         self.rest_on(index.map_or(table.changed, |n| table.indexes[n].left).min(self.at()));
         self.unlocked.range(info.id, index, Vec::new(), None);
+        self.access((info.id, index), None, || KeyRange { from: Vec::new(), to: None });
         Some(values)
     }
 }

@@ -101,7 +101,7 @@ impl Scan {
         }
     }
 
-    fn is_fulltext(&self) -> bool {
+    pub(super) fn is_fulltext(&self) -> bool {
         self.index.is_some_and(|at| self.info.def.indexes[at].fulltext)
     }
 
@@ -237,16 +237,7 @@ impl Txn {
         each: &mut Visitor<'_>,
     ) -> Result<Walk, Error> {
         let locking = self.locking(scan.locking);
-        if scan.last.is_none() {
-            // The index of a FULLTEXT key has no locks, so its search stands for the whole table.
-            let (index, from, to) = if scan.is_fulltext() {
-                (None, &[][..], None)
-            } else {
-                (scan.index, &*scan.from, scan.to.as_ref())
-            };
-            let keys = || KeyRange { from: from.to_vec(), to: to.cloned() };
-            self.access((scan.info.id, index), locking.mode().map(|_| LockMode::Gap), keys);
-        }
+        self.access_for_scan(scan, locking.mode().map(|_| LockMode::Gap));
 
         let Some(mode) = locking.mode() else {
             let at = self.seen_by(store, &scan.info, locking)?;

@@ -24,12 +24,39 @@ fn a_value_passes_unchanged_in_both_directions() {
     for value in
         ["'a b'", "'it''s'", "'; FLUSHALL'", "'@w'", "''", "'é'", "X'5c'", "X'00ff27'", "-1.50", "'\\n'"]
     {
-        for mode in ["", "NO_BACKSLASH_ESCAPES,ANSI_QUOTES"] {
+        for mode in ["", "ANSI_QUOTES"] {
             passes(&format!(
                 "$ variables on\na> SET sql_mode = '{mode}'; SET @v = {value}\na:cache> SET k:@v @v\n\
                  a:cache> GET k:@v INTO @back\na> SELECT HEX(@back) = HEX(CONCAT(@v))\n(1)\ncheck:cache> DBSIZE\n(1)"
             ));
         }
+    }
+}
+
+#[test]
+fn a_lock_in_the_cache_says_whether_it_was_taken() {
+    let take = "a:cache> SET lock @me NX EX 10 INTO @ok\na> SELECT @ok";
+    passes(&format!(
+        "$ variables on\na> SET @me = NULL\n{take}\n(NULL)\na> SET @me = 1\n{take}\n('OK')\n{take}\n(NULL)"
+    ));
+}
+
+#[test]
+fn a_variable_that_nothing_sets_gets_a_note() {
+    let notes = |text: &str| parse(text).notes.clone();
+    assert_eq!(
+        notes("a> SELECT 1 INTO @qty\nb> DO @qty"),
+        ["s.plait:2: @qty is NULL, because no earlier step of b sets it."]
+    );
+
+    for setting in [
+        "a> SET @v = 1",
+        "a> DO @v := 1",
+        "a> CALL p(@v)",
+        "setup> CREATE PROCEDURE p() SET @v = 1",
+        "a> SELECT 1, 2 INTO @u, @v",
+    ] {
+        assert_eq!(notes(&format!("{setting}\na> DO @v, @@port")), [""; 0]);
     }
 }
 

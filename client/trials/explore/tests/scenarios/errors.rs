@@ -46,6 +46,22 @@ fn each_kind_of_deadlock_is_found_on_one_server() {
     }
 }
 
+/// The two examples in MySQL's manual, under "Locks Set by Different SQL Statements in InnoDB".
+#[test]
+fn two_sessions_that_wait_to_insert_one_key_have_a_deadlock() {
+    for (first, row) in [
+        ("a> BEGIN; INSERT INTO u VALUES (3, 3)\na> ROLLBACK", "(3, 3)"),
+        ("a> BEGIN; INSERT INTO u VALUES (3, 3)\na> ROLLBACK", "(CONNECTION_ID() + 9, 3)"),
+        ("a> BEGIN; DELETE FROM u WHERE id = 1\na> COMMIT", "(1, 1)"),
+    ] {
+        let insert = |name| format!("{name}> BEGIN; INSERT INTO u VALUES {row}\n{name}> ROLLBACK\n");
+        let setup = "setup> CREATE TABLE u (id INT PRIMARY KEY, k INT UNIQUE); INSERT INTO u VALUES (1, 1)";
+        let text =
+            on("innodb", &format!("{setup}\n{first}\n{}{}check> no deadlock", insert("b"), insert("c")));
+        assert_eq!(finding(&text, "none").cause, Cause::Error);
+    }
+}
+
 #[test]
 fn a_line_forbids_only_its_own_kind_of_error() {
     let twice = on("innodb", &for_both(TABLE, "a> INSERT INTO t VALUES (3, 0)"));

@@ -24,7 +24,7 @@ pub fn is_valid(text: &str, faults: &str) {
     }
 }
 
-/// Also checks that the saved finding gets the same answers, and fails at its check.
+/// Also checks that the saved finding gets the same answers, and fails at its check or at its forbidden error.
 #[track_caller]
 pub fn finding(text: &str, faults: &str) -> Finding {
     let SearchVerdict::Invalid(finding) = verdict(text, faults) else {
@@ -33,10 +33,10 @@ pub fn finding(text: &str, faults: &str) -> Finding {
     let saved = finding.scenario(&sessions(text), &[], &str::to_owned);
     let mismatch = run(&saved, OnMismatch::Stop).expect(&saved).mismatch.expect(&saved);
 
-    assert!(
-        saved.lines().nth(mismatch.place.line - 1).unwrap().starts_with("check"),
-        "{mismatch:?}\n{saved}"
-    );
+    let line = mismatch.place.line;
+    let is_check = saved.lines().nth(line - 1).unwrap().starts_with("check");
+    assert_eq!(is_check, finding.cause != Cause::Error, "{mismatch:?}\n{saved}");
+    assert!(finding.cause == Cause::NotSerial || saved.contains(&format!(" in line {line} ")), "{saved}");
     finding
 }
 
@@ -74,7 +74,8 @@ fn the_readme_shows_its_finding() {
     let text = format!("{text}\n").replacen("\n\n", "\n$ up --like innodb\n", 1);
     let finding = finding(&text, "all");
 
-    let shown = format!("{}\n\n{}", finding.table(&sessions(&text)), finding.sentence);
+    let sentence = plait_words::text::wrap(&finding.sentence, 100);
+    let shown = format!("{}\n\n{sentence}", finding.table(&sessions(&text)));
     assert!(finding.cause == Cause::NotSerial && guide.contains(&shown), "{shown}");
 }
 
@@ -199,9 +200,11 @@ fn a_session_that_takes_the_newest_row_for_its_own_is_found() {
 fn a_search_that_has_shown_nothing_is_not_valid() {
     let unknown =
         |verdict| if let SearchVerdict::Unknown(why) = verdict { why } else { panic!("{verdict:?}") };
-    let never =
-        unknown(verdict(&format!("{TABLE}a> DELETE FROM t\nb> DO 1\nb> SIGNAL SQLSTATE '45000'"), "all"));
-    assert!(never.contains("b never succeeds") && never.contains("line 4 gets error 1644"), "{never}");
+    let never = unknown(verdict(
+        &format!("{TABLE}a> DELETE FROM t\nb> DO 1\nb> INSERT INTO t VALUES (3, 0), (3, 0)"),
+        "all",
+    ));
+    assert!(never.contains("b never succeeds") && never.contains("line 4 gets error 1062"), "{never}");
 
     let text = format!("{TABLE}a> BEGIN; DELETE FROM t");
     let search = |time| search(&text, &bounds(&text, "all"), Limits { time, ..NO_LIMITS }, &Unobserved);

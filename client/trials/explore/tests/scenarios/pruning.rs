@@ -125,3 +125,51 @@ fn pruning_loses_no_outcome_under_faults() {
         reaches_all_outcomes(name, reading, "all");
     }
 }
+
+/// Each session looks for a value, and then adds it in a row of its own. So only the read can show that they conflict.
+#[test]
+fn each_kind_of_read_counts_as_a_conflict() {
+    let setup = "setup> CREATE TABLE b (id INT PRIMARY KEY, g INT, k INT, v INT, w TEXT, KEY (k), KEY (g, v), FULLTEXT (w))\n\
+                 setup> INSERT INTO b VALUES (1, 1, 1, 1, 'first'), (2, 1, 2, 2, 'second')\n\
+                 setup> CREATE VIEW late AS SELECT id FROM b WHERE k = 7\n\
+                 setup> CREATE FUNCTION f() RETURNS INT RETURN (SELECT COUNT(*) FROM b WHERE k = 7)";
+    for read in [
+        "COUNT(*) FROM b WHERE id IN (8, 9)",
+        "COUNT(*) FROM b WHERE id > 2",
+        "COUNT(*) - 2 FROM b",
+        "COUNT(*) FROM b WHERE k = 7",
+        "COUNT(w) FROM b WHERE k = 7",
+        "COUNT(*) FROM b WHERE k > 2",
+        "COUNT(*) FROM b WHERE v = 7",
+        "COUNT(*) FROM b WHERE k = 7 OR id = 0",
+        "COUNT(DISTINCT g) - 1 FROM b",
+        "MAX(k) - 2 FROM b",
+        "MAX(id) - 2 FROM b",
+        "k - 2 FROM b ORDER BY k DESC LIMIT 1",
+        "COUNT(*) FROM b WHERE MATCH (w) AGAINST ('seventh')",
+        "COUNT(*) FROM b x JOIN b y ON y.k = x.id + 6",
+        "EXISTS (SELECT 1 FROM b WHERE k = 7)",
+        "COUNT(*) FROM late",
+        "f()",
+    ] {
+        let session = |name, id| {
+            format!(
+                "\n{name}> SET @n = (SELECT {read})\n{name}> INSERT INTO b SELECT {id}, 7, 7, 7, 'seventh' FROM DUAL WHERE @n = 0"
+            )
+        };
+        let sound =
+            on("innodb", &format!("{setup}{}{}\ncheck> SELECT 1\n(1)", session("a", 8), session("c", 9)));
+        let exploration = search(&sound, &bounds(&sound, "none"), NO_LIMITS, &Unobserved).unwrap();
+        assert!(!exploration.has_private_steps, "{read}");
+
+        finding(&sound.replace("SELECT 1\n(1)", "SELECT COUNT(*) FROM b HAVING COUNT(*) > 3"), "none");
+    }
+}
+
+#[test]
+fn a_session_that_expects_its_ids_in_a_row_is_found() {
+    let steps = "a> INSERT INTO o VALUES (); SET @first = LAST_INSERT_ID()\na> INSERT INTO o VALUES ()\n\
+                 a> UPDATE o SET n = n + 1 WHERE id = @first + 1";
+    let text = for_both("setup> CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY, n INT DEFAULT 0)", steps);
+    finding(&on("innodb", &format!("{text}\ncheck> SELECT id FROM o WHERE n <> 1 - id % 2")), "none");
+}

@@ -84,7 +84,8 @@ fn at_read_committed_an_imitated_search_goes_on_where_it_has_waited() {
 #[test]
 fn one_server_has_one_node_and_ids_in_steps_of_one() {
     let text = "setup> CREATE TABLE o (id INT AUTO_INCREMENT PRIMARY KEY)\na@n1> INSERT INTO o VALUES (), ()\n\
-                b@n3> INSERT INTO o VALUES ()\nb:cache> SET k 1\n$ kill leader\n$ up\ncheck> SELECT id FROM o\n(1) (2) (3)\n\
+                b@n3> INSERT INTO o VALUES ()\nb:cache> SET k 1\n\
+                b:files> write var/a 1; write var/b 2; cat var/b; cat var/a\n(2) (1)\n$ kill leader\n$ up\ncheck> SELECT id FROM o\n(1) (2) (3)\n\
                 check:cache> GET k\n(1)";
     passes(&on("innodb", text));
 
@@ -105,8 +106,8 @@ fn one_server_can_end_between_two_commits() {
 #[test]
 fn only_galera_can_lose_a_write_to_the_cache_or_read_a_stale_row() {
     let stale = format!(
-        "{TABLE}a> UPDATE t SET v = 1 WHERE id = 1; DO 1\na:cache> RPUSH jobs 1\n\
-                         b:cache> BLPOP jobs 5\nb> UPDATE t SET v = 0 WHERE FALSE; SELECT v INTO @v FROM t WHERE id = 1\n\
+        "{TABLE}a> UPDATE t SET v = 1 WHERE id = 1\na:cache> RPUSH jobs 1\n\
+                         b:cache> BLPOP jobs 5\nb> SELECT v INTO @v FROM t WHERE id = 1\n\
                          b> INSERT INTO t VALUES (3, @v)\ncheck> SELECT v FROM t WHERE id = 3 AND v = 0"
     );
     is_valid(&on("galera", &stale), "none");

@@ -25,15 +25,22 @@ pub fn like_of(scenario: &Scenario) -> Like {
 
 /// The lines of a scenario whose answers the imitations are known to get wrong, by the kind of the difference.
 pub fn known_differences(scenario: &Scenario) -> Vec<String> {
-    const KINDS: [(&[&str], &str); 4] = [
+    const KINDS: [(&[&str], &str); 6] = [
         (&["ALTER", "DROP", "RENAME", "TRUNCATE"], "a change of a definition waits for open transactions"),
-        (&["TABLES"], "LOCK TABLES also waits for open readers, and on Galera it holds up replicated writes"),
+        (
+            &["TABLES"],
+            "LOCK TABLES waits for open readers, forbids other tables, and holds up Galera's replication",
+        ),
         (&["SKIP"], "SKIP LOCKED locks gaps"),
         (&["UNCOMMITTED"], "READ UNCOMMITTED shows open writes"),
+        (&["SAVEPOINT"], "a rollback to a savepoint before the first statement releases all locks"),
+        (&["MYISAM"], "MyISAM has no transactions and no row locks"),
     ];
 
     let describe = |(words, difference): (&[&str], &str)| {
-        let mut steps = scenario.steps().filter(|step| step.service == Service::Sql);
+        // Only a table's engine outlasts the set-up.
+        let setup = scenario.setup.iter().filter(|_| words == ["MYISAM"]);
+        let mut steps = setup.chain(scenario.steps()).filter(|step| step.service == Service::Sql);
         let step = steps.find(|step| words.iter().any(|word| step.has_keyword(word)))?;
         Some(format!("not imitated: on the real servers, {difference} (line {})", step.place.line))
     };

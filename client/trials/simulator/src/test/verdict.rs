@@ -117,8 +117,8 @@ impl Explored {
     fn finding_lines(&self, finding: &Finding, servers: &[Like], args: &Args) -> Vec<String> {
         let mut lines = vec![finding.table(&self.sessions), String::new(), wrap(&finding.sentence, WIDTH)];
         if finding.is_serial() {
-            let text = "This run is serial, so no race is involved: the file has a mistake. Correct the check, or give the \
-                        sessions the conditions that your program has, with WHERE or with IF in a procedure.";
+            let text = "This run is serial, so no race is involved: the file has a mistake, or else your program is wrong even alone. \
+                        Correct the check, or give the sessions the conditions that your program has, with WHERE.";
             lines.push(wrap(text, WIDTH));
         } else if finding.cause == Cause::NotSerial {
             lines.push("If you need less than a serial run, say what must hold with a `check>`.".into());
@@ -190,6 +190,12 @@ impl Explored {
             let numbers: Vec<String> = compound.iter().map(usize::to_string).collect();
             untried
                 .push(format!("a switch between the statements of one step ({noun} {})", numbers.join(", ")));
+        }
+
+        if self.exploration.has_private_steps {
+            untried.push(
+                "most orders of steps that have shared no row and no lock; --full tries them".to_owned(),
+            );
         }
 
         let keys: Vec<String> =
