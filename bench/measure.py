@@ -319,11 +319,37 @@ def tested(words: list[str]) -> dict[str, float]:
     return {"runs": runs, "seconds": took, "runs a CPU second": runs / cpu_seconds, "peak MiB": usage.ru_maxrss / 1024}
 
 
+def checkout(tables: int, sessions: int) -> str:
+    """Returns a valid scenario in which each buyer takes six steps. Only the stock is shared."""
+    columns = "id INT AUTO_INCREMENT PRIMARY KEY, buyer INT, note VARCHAR(200), made DATETIME, KEY (buyer)"
+    lines = ["setup> CREATE TABLE stock (id INT PRIMARY KEY, qty INT); INSERT INTO stock VALUES (1, 2)"]
+    for number in range(1, tables):
+        lines.append(f"setup> CREATE TABLE t{number} ({columns}); INSERT INTO t{number} (id) VALUES (1), (2), (3)")
+
+    for buyer in range(1, sessions + 1):
+        steps = [
+            "BEGIN",
+            f"SELECT note FROM t1 WHERE id = {buyer}",
+            "SELECT qty INTO @qty FROM stock WHERE id = 1 FOR UPDATE",
+            "UPDATE stock SET qty = @qty - 1 WHERE id = 1 AND @qty > 0",
+            f"UPDATE t1 SET note = 'paid' WHERE id = {buyer} AND @qty > 0",
+            "COMMIT",
+        ]
+        lines += [f"buyer{buyer}> {step}" for step in steps]
+    lines.append("check> SELECT qty FROM stock WHERE qty + (SELECT COUNT(note) FROM t1) <> 2")
+    return "\n".join(lines)
+
+
 def scenarios() -> Iterator[Row]:
     for name in ["last-seat", "sign-up"]:
         file = f"{TOP}/tests/scenarios/locking/{name}.plait"
         yield "scenarios", f"`{name}`, as written", tested([file])
         yield "scenarios", f"`{name}`, explored", tested(["--explore", file])
+
+    home = Path(os.environ["PLAIT_HOME"])
+    for label, text in [("2 tables", checkout(2, 2)), ("90 tables", checkout(90, 2)), ("3 sessions of 6 steps", checkout(4, 3))]:
+        (home / "checkout.plait").write_text(text)
+        yield "scenarios", f"a checkout, {label}", tested(["--explore", f"{home}/checkout.plait"])
 
 
 def playground() -> Iterator[Row]:

@@ -35,6 +35,7 @@ mod savepoint;
 mod scan;
 mod write;
 
+use accesses::AccessList;
 pub use accesses::{Access, AccessKind};
 use extend::UnlockedReads;
 use held::{HeldLocks, LockedKeys};
@@ -86,7 +87,7 @@ pub struct Txn {
     purpose: Option<LockPurpose>,
     held: HeldLocks,
     /// `None` unless the caller has asked for this list.
-    accesses: Option<Vec<Access>>,
+    accesses: Option<Box<AccessList>>,
     wait_points: Vec<WaitPoint>,
     /// True once it has locked a row exclusively that met a statement's conditions: now, and at the start of the statement.
     is_firm: bool,
@@ -326,6 +327,7 @@ impl Txn {
         self.is_snapshot_seen_at_mark = self.is_snapshot_seen;
         self.is_firm_at_mark = self.is_firm;
         self.held.begin_statement();
+        self.accesses.iter_mut().for_each(|accesses| accesses.begin_statement());
         self.used.clear();
         self.queued.clear();
     }
@@ -344,6 +346,7 @@ impl Txn {
     fn take_back(&mut self) {
         self.cascades.clear();
         self.chain.clear();
+        self.accesses.iter_mut().for_each(|accesses| accesses.undo_statement());
         self.undo_to(self.mark, self.bytes_at_mark);
         self.queued.clear();
     }

@@ -74,16 +74,19 @@ pub(super) fn wait_point(
         return None;
     }
 
-    // A search in a secondary index asks for an entry, and then for its row.
-    let entry_of_row = |pair: &[LockRequest]| match (&pair[0].wanted, &pair[1].wanted) {
-        (Wanted::Key { key: entry, .. }, Wanted::Key { key: row, .. })
-            if pair[1].space == space && **row == *key && space.1.is_none() =>
-        {
-            Some((pair[0].space, entry.to_vec()))
-                .filter(|(of_entry, _)| of_entry.0 == space.0 && of_entry.1.is_some())
-        }
+    // A search in a secondary index asks for an entry, and then for its row in the same mode.
+    let key_of = |request: &LockRequest| match &request.wanted {
+        Wanted::Key { key, mode: own, .. } if *own == mode => Some(key.to_vec()),
         _ => None,
     };
-    let (space, key) = requests.windows(2).find_map(entry_of_row).unwrap_or((space, key.to_vec()));
+    let is_awaited =
+        |request: &LockRequest| request.space == space && key_of(request).as_deref() == Some(key);
+    let entry = requests.iter().position(is_awaited).and_then(|at| {
+        let entry = &requests[at.checked_sub(1)?];
+        let is_index = entry.space.0 == space.0 && entry.space.1.is_some() && space.1.is_none();
+        Some((entry.space, key_of(entry)?)).filter(|_| is_index)
+    });
+
+    let (space, key) = entry.unwrap_or((space, key.to_vec()));
     Some(WaitPoint { space, key, at: store.applied() })
 }

@@ -71,13 +71,18 @@ fn an_aborted_holder_lets_its_waiters_go_on() {
 #[test]
 fn at_read_committed_an_imitated_search_goes_on_where_it_has_waited() {
     let begin = "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN";
-    for (like, count) in [("innodb", 2), ("galera", 2), ("plait", 3)] {
-        let steps = format!(
-            "setup> CREATE TABLE t (id INT PRIMARY KEY, v INT); INSERT INTO t VALUES (10, 0), (20, 0)\n\
-             a@n1> {begin}; UPDATE t SET v = 1 WHERE id = 20\nb@n1> {begin}; UPDATE t SET v = 2 WHERE id BETWEEN 10 AND 20\n\
-             waits\na> INSERT INTO t VALUES (15, 1); COMMIT\nb: ok {count}\nb> COMMIT"
-        );
-        passes(&on(like, &steps));
+    let setup = "setup> CREATE TABLE t (id INT PRIMARY KEY, k INT, v INT, KEY (k)); INSERT INTO t VALUES (10, 10, 0), (20, 20, 0)";
+
+    for write in ["UPDATE t SET v = 2", "UPDATE t SET k = k + 100", "DELETE FROM t"] {
+        for condition in ["id BETWEEN 10 AND 20", "id IN (10, 15, 20)", "k BETWEEN 10 AND 20", "v < 9"] {
+            for (like, count) in [("innodb", 2), ("galera", 2), ("plait", 3)] {
+                let steps = format!(
+                    "{setup}\na@n1> {begin}; UPDATE t SET v = 1 WHERE id = 20\nb@n1> {begin}; {write} WHERE {condition}\nwaits\n\
+                     a> INSERT INTO t VALUES (15, 15, 1); COMMIT\nb: ok {count}\nb> COMMIT"
+                );
+                passes(&on(like, &steps));
+            }
+        }
     }
 }
 

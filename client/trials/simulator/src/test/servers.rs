@@ -6,6 +6,7 @@ use plait_control::fail::{Code, Res};
 use plait_explore::WrittenRun;
 use plait_scenario::{Like, Mismatch, Scenario, Service};
 use serde_json::json;
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -37,14 +38,24 @@ pub fn known_differences(scenario: &Scenario) -> Vec<String> {
         (&["MYISAM"], "MyISAM has no transactions and no row locks"),
     ];
 
-    let describe = |(words, difference): (&[&str], &str)| {
+    let describe = |(words, difference): (&[&str], &'static str)| {
         // Only a table's engine outlasts the set-up.
         let setup = scenario.setup.iter().filter(|_| words == ["MYISAM"]);
         let mut steps = setup.chain(scenario.steps()).filter(|step| step.service == Service::Sql);
         let step = steps.find(|step| words.iter().any(|word| step.has_keyword(word)))?;
-        Some(format!("not imitated: on the real servers, {difference} (line {})", step.place.line))
+        Some((difference, step.place.line))
     };
-    KINDS.into_iter().filter_map(describe).collect()
+
+    let mut lockers = BTreeSet::new();
+    let mut takings =
+        scenario.steps().filter(|step| step.service == Service::Sql && step.has_keyword("GET_LOCK"));
+    let second_name = takings.find(|step| !lockers.insert(&step.session));
+    let crossed = second_name
+        .map(|step| ("sessions that wait for each other's GET_LOCK get an error", step.place.line));
+
+    let all = KINDS.into_iter().filter_map(describe).chain(crossed);
+    all.map(|(difference, line)| format!("not imitated: on the real servers, {difference} (line {line})"))
+        .collect()
 }
 
 fn one_line(text: &str) -> String {
