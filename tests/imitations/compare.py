@@ -26,6 +26,7 @@ import pymysql
 
 AGREEING_MIN = 0.99
 START_LIMIT_S = 120
+START_SQL = "CREATE DATABASE shop;\nCREATE USER plait IDENTIFIED BY 'plait';\nGRANT ALL ON *.* TO plait;\n"
 # These make TRUNCATE and COMMIT quick, and change no lock.
 QUICK = ["innodb_file_per_table=OFF", "innodb_flush_log_at_trx_commit=0", "innodb_stats_persistent=OFF"]
 
@@ -38,7 +39,7 @@ def plait(*words, check=True):
 def mariadb(folder):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         port = listener.getsockname()[1]
-    (folder / "start.sql").write_text("CREATE DATABASE shop;\nCREATE USER plait IDENTIFIED BY 'plait';\nGRANT ALL ON *.* TO plait;\n")
+    (folder / "start.sql").write_text(START_SQL)
 
     common = ["--no-defaults", f"--datadir={folder}/data", f"--tmpdir={folder}", *(["--user=root"] if os.geteuid() == 0 else [])]
     subprocess.run(["mariadb-install-db", *common, "--skip-test-db"], stdout=subprocess.DEVNULL, check=True)
@@ -102,7 +103,8 @@ def agreement(like, real, imitated):
         print(f"{like}, seed {seed}: really {real[seed]}, imitated {imitated[seed]}")
 
     invalid = sum(verdict == "invalid" for verdict in real.values())
-    print(f"{like}: {len(real) - len(wrong)} of {len(real)} verdicts agree ({invalid} are invalid); {len(differing) - len(wrong)} more differ in error 1213")
+    print(f"{like}: {len(real) - len(wrong)} of {len(real)} verdicts agree ({invalid} are invalid)")
+    print(f"{like}: {len(differing) - len(wrong)} more differ in error 1213")
     return 1 - len(wrong) / len(real)
 
 
@@ -122,7 +124,8 @@ def main():
         blocks = [f"# seed {seed}: innodb {innodb[seed]}, galera {cluster[seed]}\n{it.text()}" for seed, it in scenarios.items()]
         args.record.write_text("\n".join(blocks))
 
-    shares = [agreement(like, real, imitated_verdicts(like, scenarios)) for like, real in [("innodb", innodb), ("galera", cluster)]]
+    reals = {"innodb": innodb, "galera": cluster}
+    shares = [agreement(like, real, imitated_verdicts(like, scenarios)) for like, real in reals.items()]
     sys.exit(0 if min(shares) >= AGREEING_MIN else 1)
 
 

@@ -4,7 +4,10 @@ import random
 from dataclasses import dataclass
 
 TABLE = "CREATE TABLE t (id INT PRIMARY KEY, k INT, u INT, v INT, KEY (k), UNIQUE (u))"
-ROWS = "INSERT INTO t VALUES (10, 1, 1, 0), (20, 2, 2, 0), (30, 2, 3, 5), (40, 4, 4, 0), (50, 5, 5, 0), (60, 6, 6, 0), (70, 7, 7, 0)"
+ROWS = (
+    "INSERT INTO t VALUES (10, 1, 1, 0), (20, 2, 2, 0), (30, 2, 3, 5), "
+    "(40, 4, 4, 0), (50, 5, 5, 0), (60, 6, 6, 0), (70, 7, 7, 0)"
+)
 CHILDREN = "CREATE TABLE c (id INT PRIMARY KEY, t INT, FOREIGN KEY (t) REFERENCES t (id) {rule})"
 
 LEVELS = ["REPEATABLE READ"] * 5 + ["READ COMMITTED"] * 3 + ["SERIALIZABLE"]

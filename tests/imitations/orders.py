@@ -84,7 +84,8 @@ class Run:
         self.scenario = scenario
         self.pool = pool
         self.sessions = {
-            name: Session(steps, server.cursors[name]) for (name, steps), server in zip(scenario.sessions.items(), placement, strict=True)
+            name: Session(steps, server.cursors[name])
+            for (name, steps), server in zip(scenario.sessions.items(), placement, strict=True)
         }
 
         # A deleted row would stay until it is purged, and would take part in locks.
