@@ -80,6 +80,18 @@ pub struct Replica {
     pub(crate) stopped: bool,
 }
 
+/// Gives the importer each row of a checkpoint. `Err` has the first reason why one can't be read.
+fn import_rows(kv: &dyn kv::Kv, generation: u64, importer: &mut Importer) -> Result<(), String> {
+    let mut bad = None;
+    kv.scan(generation, &mut |key, value| {
+        if let Err(why) = importer.row(key, value) {
+            bad.get_or_insert(why);
+        }
+    })
+    .map_err(|why| why.to_string())?;
+    bad.map_or(Ok(()), |why| Err(why.to_string()))
+}
+
 impl Replica {
     /// Opens a node from the disk contents in `boot`, and reads nothing else. The first flush returns any
     /// required writes.
@@ -124,17 +136,7 @@ impl Replica {
                     // Reading the log takes memory for a moment, so that comes before the rows.
                     let log = open_log(Some(&head));
                     let mut importer = Importer::new(settings.clone(), map_key, &rooms);
-                    let mut bad = None;
-                    boot.kv
-                        .scan(*generation, &mut |key, value| {
-                            if let Err(why) = importer.row(key, value) {
-                                bad.get_or_insert(why);
-                            }
-                        })
-                        .map_err(|why| why.to_string())?;
-                    if let Some(why) = bad {
-                        return Err(why.to_string());
-                    }
+                    import_rows(boot.kv, *generation, &mut importer)?;
                     let rooms = importer.finish(&head)?;
                     (opened, consensus) = (Some((head, rooms)), Some(log));
                 }

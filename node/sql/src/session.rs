@@ -545,14 +545,18 @@ impl Session {
         self.answer(job, rest)
     }
 
-    pub(crate) fn act(&mut self, job: &mut Job, action: Action, store: &Store, ctx: &Context<'_>) -> Flow {
+    /// The error for a lock or a transaction that the session has lost since its last statement.
+    fn untold_error(&mut self, action: &Action, store: &Store) -> Option<Error> {
         if let Some(lost) = self.vars.locks.lost(store) {
-            return Flow::Fail(lost);
+            return Some(lost);
         }
-        if let Some(error) = self.aborted.take()
-            && self.txn.take().is_some()
-            && !matches!(action, Action::Attach(_))
-        {
+
+        let error = self.aborted.take()?;
+        (self.txn.take().is_some() && !matches!(action, Action::Attach(_))).then_some(error)
+    }
+
+    pub(crate) fn act(&mut self, job: &mut Job, action: Action, store: &Store, ctx: &Context<'_>) -> Flow {
+        if let Some(error) = self.untold_error(&action, store) {
             return Flow::Fail(error);
         }
 
