@@ -28,6 +28,12 @@ impl Folder {
         ran
     }
 
+    /// Checks only the exit code.
+    #[track_caller]
+    fn check(&self, line: &str, code: i32) {
+        let _ = self.test(line, code);
+    }
+
     fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.join(name)).unwrap()
     }
@@ -101,17 +107,17 @@ fn the_verdict_has_a_row_for_each_server_and_the_named_one_decides() {
     for line in
         ["--explore --like galera lost.plait", "--explore named.plait", "plait-findings/lost.innodb.plait"]
     {
-        folder.test(line, 1);
+        folder.check(line, 1);
     }
-    folder.test("--explore --faults none --like plait named.plait", 0);
-    folder.test("--explore --faults none --like plait --forbid 1213 named.plait", 1);
+    folder.check("--explore --faults none --like plait named.plait", 0);
+    folder.check("--explore --faults none --like plait --forbid 1213 named.plait", 1);
     for line in [
         "--like oracle",
         "--like innodb --set read=local",
         "--explore --like innodb --faults cut",
         "--forbid DEDLOCK",
     ] {
-        folder.test(&format!("{line} lost.plait"), 2);
+        folder.check(&format!("{line} lost.plait"), 2);
     }
 }
 
