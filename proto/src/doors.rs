@@ -87,6 +87,14 @@ pub const ANNOUNCED_PRIMARY_FILE: &str = "announced-primary";
 /// A file beside it that says: a Sentinel has sent a client to a node's own port.
 pub const BYPASSED_PROXY_FILE: &str = "bypassed-proxy";
 
+/// A file beside it that exists while a sweep makes an outage of the cache.
+pub const SENTINELS_AWAY_FILE: &str = "sentinels-away";
+
+/// True while a Sentinel must close each connection without an answer.
+pub fn are_sentinels_away(run_dir: &Path) -> bool {
+    run_dir.is_absolute() && run_dir.join(SENTINELS_AWAY_FILE).exists()
+}
+
 /// The address that a Sentinel must name in place of the primary's. If there is none, notes that its client bypasses the proxy.
 pub fn announced_primary(run_dir: &Path) -> Option<String> {
     let announced = std::fs::read_to_string(run_dir.join(ANNOUNCED_PRIMARY_FILE)).ok();

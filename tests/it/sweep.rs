@@ -1,5 +1,6 @@
 //! `plait sweep` finds each faulty checkout, accuses no sound one, and says what it has not seen.
 
+mod aftermath;
 mod aim;
 mod drivers;
 mod frameworks;
@@ -92,6 +93,11 @@ fn shop(test: &str) -> Cluster {
 
 fn checkout(name: &str) -> String {
     format!("python3 '{}' {name}", root().join("tests/it/sweep/checkouts.py").display())
+}
+
+/// Adds the line that a server without time-outs needs.
+fn accept_silence(cluster: &Cluster) {
+    std::fs::write(cluster.home.join("plait-sweep.accepted"), "ignore fault silent\n").unwrap();
 }
 
 /// A line of the shell with these words.

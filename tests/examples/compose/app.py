@@ -12,7 +12,7 @@ PASSWORD = os.environ["PLAIT_PASSWORD"]
 RETRY_SECONDS = 30
 
 sentinels = redis.Sentinel([(HOST, port) for port in (13371, 13372, 13373)], sentinel_kwargs={"password": PASSWORD})
-cache = sentinels.master_for("mymaster", password=PASSWORD)
+cache = sentinels.master_for("mymaster", password=PASSWORD, socket_timeout=5)
 
 
 def store(buyer: str) -> None:

@@ -192,3 +192,16 @@ fn a_prepared_statement_can_be_retried_after_a_conflict() {
     let [first, second] = execute_after_conflict(&shop("aim-prepared"));
     assert_eq!((first.error(), second), (Some(1213), Told::Ok));
 }
+
+#[test]
+fn an_aim_hits_a_statement_that_was_prepared_before_it() {
+    let cluster = shop("aim-warm");
+    let mut client = at_door(&cluster);
+    let [first, later] = prepare(&mut client, "UPDATE stock SET qty = qty - ?");
+    assert_eq!(client.command(0x17, &first), Told::Ok);
+
+    cluster.plait(&["aim", "conflict", "UPDATE stock"]).ok();
+    assert_eq!(client.command(0x17, &later).error(), Some(1213));
+    assert_eq!(client.command(0x17, &later), Told::Ok);
+    assert_eq!(client.rows("SELECT qty FROM stock"), ["98"]);
+}

@@ -1,6 +1,6 @@
 //! Drivers work under a sweep with their defaults, and the examples for other languages pass.
 
-use super::{shop, sweep, verdict};
+use super::{accept_silence, shop, sweep, verdict};
 use plait_tests::cluster::{Cluster, binary, generous, run};
 use plait_tests::tree::root;
 use plait_tests::{http, need, wait};
@@ -24,6 +24,7 @@ fn finds_only_the_fault(cluster: &Cluster, server: &mut Command, port: u16, driv
     let variables =
         variables.as_object().unwrap().iter().map(|(name, value)| (name, value.as_str().unwrap()));
     let _server = Server(server.envs(variables).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    accept_silence(cluster);
 
     for driver in drivers {
         // The sweep then finds connections that are open already.

@@ -17,6 +17,7 @@ fn sweep(command: &str, options: &[&str]) -> Option<Value> {
         need::met("frameworks", std::env::var_os("PLAIT_FRAMEWORKS").is_some(), "are not installed");
     let cluster = is_installed.then(|| start("frameworks")).flatten()?;
     cluster.plait(&["sql", "-e", QUEUE]).ok();
+    super::accept_silence(&cluster);
 
     let variables = format!("TESTS='{}' PORT={}", root().join("tests").display(), cluster.base + 99);
     let words = line(&[&["--command", command], options].concat());

@@ -143,6 +143,7 @@ fn the_real_services_give_the_same_findings_and_errors_and_true_health_checks() 
         }
     }
 
+    super::aftermath::an_outage_includes_sentinel(&cluster);
     a_refusal_of_the_cache_is_that_of_a_replica(&cluster);
     a_conflict_is_that_of_galera(&cluster);
     a_race_is_that_of_two_nodes(&cluster);

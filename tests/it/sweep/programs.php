@@ -264,6 +264,11 @@ $programs = [
         $cache = $redis();
         $cache->incr('rate') === 1 && $cache->expire('rate', 3600);
     },
+    'limited-order' => function () use ($redis, $send, $store): void {
+        $cache = $redis();
+        $cache->incr('rate') === 1 && $cache->expire('rate', 3600);
+        $send($store);
+    },
     'cached-price' => function () use ($redis, $send, $storeOnce): void {
         $cache = $redis();
         $cache->get('price') === false && $cache->setEx('price', 3600, '10');

@@ -54,6 +54,12 @@ fn the_writes_of_the_first_order_get_faults_or_are_named() {
     let again = cluster.shell(&format!("{} --json", group["repeat"].as_str().unwrap()));
     assert_eq!(verdict(&again, 3)["differences"][0]["effect"], group["effect"]);
 
+    cluster.shell("plait cache FLUSHALL").ok();
+    let beside_table = verdict(&sweep(&cluster, "limited-order", &["--reset"]), 3);
+    let effects: Vec<Value> =
+        list(&beside_table["differences"]).iter().map(|it| it["effect"].clone()).collect();
+    has(&json!(effects), "(expiry) of rate: 'no', usually 'yes'");
+
     // The next order makes up for a price that the first has not cached.
     let sound = verdict(&sweep(&cluster, "cached-price", &["--reset"]), 0);
     assert!(harmless_situations(&sound).contains(&"the first order"), "{sound:#}");
@@ -83,6 +89,7 @@ fn an_outage_reaches_the_code_behind_the_last_retry() {
 #[ignore = "nightly"]
 fn a_late_answer_to_a_read_spoils_the_next_order() {
     let Some(cluster) = start("sweep-late-read") else { return };
+    super::accept_silence(&cluster);
     let options = ["--late-by", "3s", "--worker", &program("impatient-server server.sock")];
     let swept = verdict(&sweep(&cluster, "ask server.sock", &options), 3);
 

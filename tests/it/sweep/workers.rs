@@ -106,6 +106,7 @@ fn the_requests_of_settle_and_of_a_process_in_the_background_get_failures() {
 #[ignore = "nightly"]
 fn a_pool_that_leaks_is_found_and_later_cases_still_count() {
     let Some(cluster) = start("sweep-leak") else { return };
+    super::accept_silence(&cluster);
     // A sound case must recover within this time, also on a busy machine.
     let limit = format!("{}s", 3 * generous_scale().parse::<u32>().expect("a whole number"));
     let swept = verdict(

@@ -3,8 +3,9 @@
 use crate::cli::Ctx;
 use crate::say::{Say, count};
 use plait_control::aim::{Case, LATE_BY};
-use plait_control::fail::Res;
+use plait_control::fail::{Code, Res};
 use plait_control::faults;
+use plait_control::like::Like;
 use plait_control::text::{counted, quoted};
 use plait_sweep::{ACCEPTED_FILE, Counts, Finding, Group, Harmless, Options, Swept, WAIT_LIMIT};
 use std::path::PathBuf;
@@ -43,6 +44,9 @@ pub struct SweepArgs {
     /// A shell command that runs after each order, as cron would; its requests get failures too
     #[arg(long, value_name = "COMMAND")]
     settle: Option<String>,
+    /// The database of your production: innodb (one MySQL or MariaDB) or galera [default: Galera's errors, and this cluster's locks]
+    #[arg(long, value_name = "SERVER")]
+    like: Option<Like>,
     /// Try only this case, as a finding names it
     #[arg(long, value_name = "CASE")]
     case: Vec<Case>,
@@ -169,7 +173,9 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
         let faults: Vec<&str> = faults.iter().map(|it| it.word()).collect();
         text += &row(if at == 0 { "no harm in" } else { "" }, &format!("{situation}: {}", faults.join(", ")));
     }
-    text += &row("not tried", &swept.outside);
+    for (at, part) in swept.outside.iter().enumerate() {
+        text += &row(if at == 0 { "not tried" } else { "" }, part);
+    }
     text += &row("ran on", swept.ended.document["services_title"].as_str().unwrap_or_default());
     text += &row("report", &swept.ended.report.display().to_string());
 
@@ -189,6 +195,7 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         before: args.before,
         settle: args.settle,
         cases: args.case,
+        like: args.like,
         all: args.all,
         autocommit_conflicts: args.autocommit_conflicts,
         late_commits: args.late_commits,
@@ -209,5 +216,7 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
     let swept = plait_sweep::sweep(&ctx.control(), &options).await?;
 
     ctx.say.result("sweep", swept.ended.document.clone(), || text(&ctx.say, &swept, &options));
-    Ok(swept.ended.verdict.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8)))
+    let interruption = swept.stop.map(|fail| fail.code).filter(|code| *code == Code::Interrupted);
+    let code = interruption.or(swept.ended.verdict.code());
+    Ok(code.map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8)))
 }

@@ -47,6 +47,7 @@ struct Tap<'a> {
     multi: Option<Multi>,
     /// True if a command between MULTI and its end publishes.
     has_published: bool,
+    is_watching: bool,
     database: u32,
     subscriptions: Subscriptions,
 }
@@ -186,6 +187,11 @@ impl Tap<'_> {
             (_, multi) => multi,
         };
         self.has_published = self.multi.is_some() && (self.has_published || publishes);
+        self.is_watching = match name {
+            "WATCH" => self.is_watching || is_done,
+            "EXEC" | "DISCARD" | "UNWATCH" | "RESET" => false,
+            _ => self.is_watching,
+        };
         match (name, words) {
             ("RESET", _) => (self.database, self.subscriptions) = Default::default(),
             ("SELECT", [_, number]) if is_done => {
@@ -225,6 +231,7 @@ impl Tap<'_> {
         request.may_be_refused = request.kind >= Kind::Write;
         request.may_commit = request.kind == Kind::Commit || kind == Kind::Write && self.multi.is_none();
         request.database = self.database;
+        request.holds_lock = self.is_watching;
         self.note_script(&name, words);
 
         let begun =
@@ -245,8 +252,9 @@ impl Tap<'_> {
             bytes: &answer,
             returned: self.connection.keeps_answer(kind).then(|| returned(&text, &answer)),
         };
-        self.connection.answered(&mut self.link, answered).await?;
-        self.link.send_to_client(&answer).await
+        let failure = self.connection.answered(&mut self.link, answered).await?;
+        self.link.send_to_client(&answer).await?;
+        Connection::delivered(failure)
     }
 
     async fn serve(&mut self, tls: Option<TlsAcceptor>) -> Step<std::convert::Infallible> {
@@ -277,6 +285,7 @@ pub async fn carry<'a>(
         extent,
         multi: None,
         has_published: false,
+        is_watching: false,
         database: 0,
         subscriptions: Subscriptions::default(),
     };

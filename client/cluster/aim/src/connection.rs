@@ -132,6 +132,27 @@ impl<'a> Connection<'a> {
         self.taps.wake();
     }
 
+    fn is_silent(&self) -> bool {
+        let last = self.taps.in_sweep(|sweep| sweep.silent_up_to[self.origin.service as usize]);
+        last.is_some_and(|last| self.number <= last)
+    }
+
+    /// Ends the session as a dead host would, and tells the client nothing until it leaves or its case ends.
+    async fn check_silence(&mut self, link: &mut Link<'_>) -> Step<()> {
+        if !self.is_silent() {
+            return Ok(());
+        }
+
+        self.taps.in_sweep(|sweep| sweep.resume(self.number));
+        link.leave_node().await;
+        let has_left = tokio::select! {
+            has_left = link.client_leaves_within(Duration::MAX) => has_left,
+            () = self.taps.until(|| !self.is_silent()) => false,
+        };
+        self.pending.iter_mut().for_each(|(request, _)| request.has_timed_out = has_left);
+        Err(Ending::Closed)
+    }
+
     /// Ends when the connection is to be closed, after a failover or a refusal. The next run must not meet a refusal.
     pub(crate) async fn is_over(&self) {
         let Some((since, run)) = self.refuses else {
@@ -175,6 +196,7 @@ impl<'a> Connection<'a> {
         text: &str,
         bytes: &[u8],
     ) -> Step<Option<Failure>> {
+        self.check_silence(link).await?;
         self.await_late_commit(&request).await;
 
         (request.connection, request.client) = (self.number, self.origin.client);
@@ -194,6 +216,11 @@ impl<'a> Connection<'a> {
         match failure {
             Some(Failure::RequestLost) => return Err(Ending::Closed),
             Some(Failure::Outage) => self.begin_outage(),
+            Some(Failure::Silent) => {
+                let service = self.origin.service as usize;
+                self.taps.in_sweep(|sweep| sweep.silent_up_to[service] = self.taps.connections.get());
+                self.check_silence(link).await?;
+            }
             Some(Failure::PipelineLost) => link.mute(),
             Some(Failure::Refused) => self.refuses = Some((Instant::now(), self.run())),
             Some(Failure::ReadOnly) => {
@@ -285,6 +312,8 @@ impl<'a> Connection<'a> {
         }
 
         let (failure, place) = self.note_answer(&answer, !link.from_client.rest().is_empty()).await;
+        self.check_silence(link).await?;
+
         let is_losing_write = || self.taps.in_sweep(|sweep| sweep.is_losing_write) == Some(true);
         match failure {
             Some(held @ (Failure::Crash | Failure::WriteLost)) => self.hold(held).await,
@@ -303,6 +332,11 @@ impl<'a> Connection<'a> {
         } else {
             Ok(failure)
         }
+    }
+
+    /// Call it when the client has the answer to a request with this failure.
+    pub(crate) fn delivered(failure: Option<Failure>) -> Step<()> {
+        if failure == Some(Failure::Dropped) { Err(Ending::Closed) } else { Ok(()) }
     }
 
     /// Tells the sweep that it can't vouch for this connection.

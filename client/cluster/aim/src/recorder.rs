@@ -60,7 +60,7 @@ pub enum Order {
     Release,
     /// Closes all connections of the cache. One that is held gets its answer first.
     FailOver,
-    /// Lets the connections write again that a case has made read-only.
+    /// Lets the connections write again that a case has made read-only, and closes those that wait in silence.
     Writable,
 }
 
@@ -113,6 +113,8 @@ pub(crate) struct Recorder {
     pub away: Option<Service>,
     /// The SQL connections up to this number refuse writes.
     pub read_only_up_to: u64,
+    /// The connections of SQL, and of the cache, up to this number get no answer.
+    pub silent_up_to: [u64; 2],
     /// Its times and its number of requests are filled in when it is asked for.
     pub look: Look,
     /// The connections whose request has no answer yet, each with the time at which it came.
@@ -139,6 +141,7 @@ impl Recorder {
             failovers: [0; 2],
             away: None,
             read_only_up_to: 0,
+            silent_up_to: [0; 2],
             look: Look { closed, ..Look::default() },
             waiting: BTreeMap::new(),
             began: Instant::now(),
@@ -152,7 +155,7 @@ impl Recorder {
         let mut record = Record { unread: self.record.unread.clone(), ..Record::default() };
         match order {
             Order::Look => {}
-            Order::Writable => self.read_only_up_to = 0,
+            Order::Writable => (self.read_only_up_to, self.silent_up_to) = Default::default(),
             Order::Read => record = self.record.clone(),
             Order::Learn(naming) => self.naming = naming,
             Order::Release => {

@@ -69,10 +69,14 @@ pub enum Failure {
     Outage,
     /// A race in which both runs have the same order.
     DoubleClick,
+    /// The client gets the answer, and then its connection is closed. That frees its WATCH or its named lock.
+    Dropped,
+    /// The open connections of its service get no more answers, and stay open. New ones work.
+    Silent,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 18] = [
+    pub const SWEPT: [Failure; 20] = [
         Failure::RequestLost,
         Failure::AnswerLost,
         Failure::Conflict,
@@ -91,6 +95,8 @@ impl Failure {
         Failure::CommitLate,
         Failure::Outage,
         Failure::DoubleClick,
+        Failure::Dropped,
+        Failure::Silent,
     ];
 
     pub fn is_race(self) -> bool {
@@ -139,6 +145,8 @@ impl Failure {
             Failure::KillBeforeReply => "kill-before-reply",
             Failure::Outage => "outage",
             Failure::DoubleClick => "double-click",
+            Failure::Dropped => "dropped",
+            Failure::Silent => "silent",
         }
     }
 }
@@ -220,7 +228,7 @@ pub struct Request {
     pub may_be_refused: bool,
     /// True if it will commit rows, unless it fails.
     pub may_commit: bool,
-    /// True if its connection has a named lock, or has locked rows by a read.
+    /// True if its connection has a named lock or a WATCH, or has locked rows by a read.
     pub holds_lock: bool,
     /// True if it ends an open transaction, whether or not it also begins one.
     pub ends_transaction: bool,

@@ -1,11 +1,13 @@
 //! The tap for a connection in MySQL's protocol.
 
 mod lag;
+mod overheard;
 mod prepared;
 mod rows;
 mod session;
 
 pub(crate) use lag::Lag;
+pub use overheard::Overheard;
 
 use crate::connection::{Answered, Connection};
 use crate::link::{Ending, Link, Step};
@@ -14,7 +16,7 @@ use crate::shape;
 use plait_proto::tls::TlsAcceptor;
 use plait_wire::mysql::flag::{cap, com};
 use plait_wire::mysql::follow::{self, Following, HEADER_BYTES, Terms, Turn};
-use prepared::BULK_EXECUTE;
+use prepared::{BULK_EXECUTE, Prepared};
 use session::Session;
 use tokio::net::TcpStream;
 
@@ -52,6 +54,7 @@ const GARBLED: Ending = Ending::Unread(Some("it does not keep to MySQL's protoco
 pub struct Begun {
     terms: Terms,
     bytes: Vec<u8>,
+    prepared: Prepared,
 }
 
 impl Begun {
@@ -61,9 +64,10 @@ impl Begun {
     }
 
     /// `login` is the beginning of what the client has sent, and `bytes` is what it sends after a whole answer.
-    pub fn of(login: &[u8], bytes: &[u8]) -> Option<Begun> {
+    pub fn of(login: &[u8], bytes: &[u8], overheard: &mut Overheard) -> Option<Begun> {
         let terms = Terms::of_login(login.get(HEADER_BYTES..)?)?;
-        (bytes.get(HEADER_BYTES - 1) == Some(&0)).then(|| Begun { terms, bytes: bytes.to_vec() })
+        let begins_command = bytes.get(HEADER_BYTES - 1) == Some(&0);
+        begins_command.then(|| Begun { terms, bytes: bytes.to_vec(), prepared: overheard.take() })
     }
 }
 
@@ -355,7 +359,8 @@ impl Tap<'_> {
         if failure == Some(Failure::AmbiguousCommit) {
             self.fail_last_result(AMBIGUOUS);
         }
-        self.flush().await
+        self.flush().await?;
+        Connection::delivered(failure)
     }
 
     async fn serve(
@@ -387,9 +392,10 @@ pub async fn carry<'a>(
     begun: Option<Begun>,
     tls: Option<TlsAcceptor>,
 ) -> Ending {
-    let (terms, first) = begun.map(|begun| (begun.terms, begun.bytes)).unzip();
-    let link = Link::new(client, node, first.unwrap_or_default());
-    let mut tap = Tap { link, connection, session: Session::unknown(), out: Vec::new() };
+    let terms = begun.as_ref().map(|begun| begun.terms);
+    let (first, prepared) = begun.map(|begun| (begun.bytes, begun.prepared)).unwrap_or_default();
+    let link = Link::new(client, node, first);
+    let mut tap = Tap { link, connection, session: Session::unknown(prepared), out: Vec::new() };
 
     let Err(ending) =
         if tap.connection.is_away() { Err(Ending::Closed) } else { tap.serve(terms, tls).await };

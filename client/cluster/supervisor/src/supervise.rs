@@ -299,6 +299,7 @@ async fn serve(place: Place, program: PathBuf, plait: Option<PathBuf>, birth: Bi
     let doors = door::bind(&place, block)?;
     // An earlier supervisor may have died while a fault was aimed.
     crate::home::remove(&place.run().join(plait_proto::doors::ANNOUNCED_PRIMARY_FILE))?;
+    crate::home::remove(&place.run().join(plait_proto::doors::SENTINELS_AWAY_FILE))?;
     crate::ports::claims::record(&place);
     let socket = server::bind(&place).await?;
     let mut units = Units::default();

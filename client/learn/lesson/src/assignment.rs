@@ -4,6 +4,7 @@
 
 use crate::folder::{self, Files};
 use plait_words::fail::{Fail, Res};
+use plait_words::like::Like;
 use serde::Deserialize;
 use std::path::Path;
 
@@ -37,6 +38,8 @@ pub struct Task {
     pub orders: String,
     /// The faults of the sweep that are injected. A solution must give the first one a chance.
     pub faults: Vec<String>,
+    /// The server that the task names. `None`: Plait's own.
+    pub like: Option<Like>,
     /// True if the retry after a fault may meet a second one.
     #[serde(default)]
     pub twice: bool,

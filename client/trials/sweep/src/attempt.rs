@@ -1,218 +1,25 @@
-//! Tries one case: runs it, sees that the application works again, and repeats it if it has shown anything.
+//! Tries one case: its fault, each of its sequels, and the next order. It repeats the case if that has shown anything.
 
-use crate::cases::{Fate, NEEDS_GALERA, Tried};
-use crate::data::Reading;
+use crate::cases::{Fate, Tried};
 use crate::judge::{Damage, Harm};
-use crate::locks::has_met_lock;
+use crate::locks::{NAME_SERVER, has_met_lock};
+use crate::recovery::Episode;
 use crate::references::{FOR_NEW, FOR_UNSTEADY};
-use crate::runs::{LOOK_AGAIN, Placed, Ran, Runner};
+use crate::runs::{Placed, Ran, Runner};
 use crate::shell::Exit;
 use crate::situation::Orders;
 use crate::stage::Fault;
-use plait_control::aim::{Branch, Case, Change, Kind, Order, Outcome, Request};
+use plait_control::aim::{Case, Kind};
 use plait_control::fail::Res;
-use plait_control::text;
-use std::time::{Duration, Instant};
-use tokio::time::sleep;
-
-/// A case that leaves one more connection open each time is repeated so often, to see whether a pool runs out.
-const LEAKS_MAX: usize = 32;
-/// So many runs after a case follow each other without a pause. Each may only have met a closed connection.
-const QUICK_RETRIES: usize = 3;
-/// Only some processes of a server may be broken. So it must succeed this often in a row for each run that has failed.
-const STREAK_PER_FAILURE: usize = 4;
-const STREAK_MIN: usize = 2;
-const STREAK_MAX: usize = 16;
-
-/// One run of a case, and what has followed it.
-struct Episode {
-    ran: Ran,
-    /// False if neither a restart of the workers nor `--before` has made the application work again.
-    is_alive: bool,
-}
-
-/// What has gone wrong in a run without a fault, as the rest of a sentence.
-fn complaint(ran: &Ran) -> String {
-    ran.orders[0].exit.failure().unwrap_or_else(|| "is acknowledged, but its work is not done".to_owned())
-}
 
 impl Runner<'_> {
-    /// Runs the command without a fault until it works. Returns the first run that has, with the data after it.
-    /// `Err` has the last run if it does not work within `limit`.
-    /// `has_failed` is true if the run before has failed without a fault.
-    async fn recover(
-        &mut self,
-        prepares: bool,
-        limit: Duration,
-        has_failed: bool,
-    ) -> Res<Result<(Ran, Reading), Ran>> {
-        let began = Instant::now();
-        let is_server = !self.stage.workers.is_empty() && !self.baseline.has_queue;
-        let mut failures = usize::from(has_failed);
-        let mut streak = 0;
-        let mut first = None;
-
-        loop {
-            let orders = self.new_orders(Orders::One);
-            if prepares || first.is_some() {
-                self.prepare(Branch::Usual, &orders).await?;
-            }
-            let (mut ran, before) = self.perform(Branch::Usual, &orders, None).await?;
-            self.observe(&mut ran, &before).await?;
-
-            let left = limit.saturating_sub(began.elapsed());
-            while ran.lacks_work && self.baseline.works_later && self.wait_on(&mut ran, left).await? {
-                self.observe(&mut ran, &before).await?;
-            }
-            self.close(&ran).await?;
-
-            // A migration that is done has nothing left to write.
-            let needs_work = self.baseline.works_later || !self.baseline.usual.copies.is_empty();
-            if ran.successes() > 0 && !(ran.lacks_work && needs_work) {
-                streak += 1;
-                let success = first.take().unwrap_or_else(|| (ran, self.gauge.now.clone()));
-                if is_server && streak < (failures * STREAK_PER_FAILURE).clamp(STREAK_MIN, STREAK_MAX) {
-                    first = Some(success);
-                    continue;
-                }
-                return Ok(Ok(success));
-            }
-            failures += 1;
-            streak = 0;
-
-            let is_refused_schema =
-                |it: &Request| it.change == Change::Schema && matches!(it.outcome, Outcome::Error(_));
-            let is_lasting = failures >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
-            if ran.successes() > 0
-                || is_lasting
-                || began.elapsed() >= limit && (failures >= QUICK_RETRIES || ran.has_hung())
-                || self.stage.workers.iter().any(|it| it.has_quit())
-            {
-                return Ok(Err(ran));
-            }
-            sleep(if failures < QUICK_RETRIES {
-                Duration::ZERO
-            } else {
-                LOOK_AGAIN.max(began.elapsed() / 10)
-            })
-            .await;
-        }
-    }
-
-    /// Starts the workers again, and resets the data. Returns true if the application then works.
-    async fn revive(&mut self) -> Res<bool> {
-        for worker in &self.stage.workers {
-            worker.start(&self.stage.proxy).await?;
-            if worker.await_start(&self.stage.proxy).await.is_err() {
-                return Ok(false);
-            }
-        }
-        let limit = if self.stage.workers.is_empty() { Duration::ZERO } else { self.options.wait_limit };
-        Ok(self.recover(true, limit.max(self.baseline.short_wait), false).await?.is_ok())
-    }
-
-    /// True if the trace ties a lasting failure to the case. Otherwise the sweep may just have used up the stock.
-    fn is_cause(&self, case: &Ran, later: &Ran) -> bool {
-        let counted = || self.baseline.usual_in(case.situation()).counted(&case.requests);
-        let was_taken =
-            |release: &Request| counted().any(|(it, found, _)| found > 0 && it.targets == release.targets);
-        let has_left_lock = counted().any(|(it, found, usual)| found < usual && was_taken(it));
-        has_left_lock
-            || later.successes() > 0
-            || later.has_hung()
-            || later.requests.iter().all(|it| it.kind == Kind::Setup)
-    }
-
-    /// True if two runs are like a reference of two orders in a row.
-    fn is_pair(&self, case: &Ran, next: &Ran) -> bool {
-        let is_next = case.orders.len() == 1 && case.orders[0].number + 1 == next.orders[0].number;
-        is_next && !next.is_disturbed() && self.baseline.is_repeatable && self.options.before.is_none()
-    }
-
-    /// `Err` has a check that fails before the command has run.
-    async fn episode(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
-        for times in 1.. {
-            let open_before = self.stage.proxy.look().await?.open.len();
-            let (mut ran, before) = match self.run(fault).await? {
-                Ok(done) => done,
-                Err(broken) => return Ok(Err(broken)),
-            };
-
-            // The wait for the case's own order counts, for the most part.
-            let (began, patience) = (Instant::now() - ran.waited(), self.patience(Damage::Stuck));
-            let limit = patience
-                .saturating_sub(ran.waited())
-                .max(patience / 5)
-                .max(self.baseline.short_wait.min(patience));
-            let next = self
-                .recover(!self.baseline.is_repeatable, limit, ran.hit().is_none() && ran.successes() == 0)
-                .await?;
-            self.stage.proxy.order(Order::Writable).await?;
-            if let Some((next, after)) = next.as_ref().ok().filter(|(next, _)| self.is_pair(&ran, next)) {
-                ran.with_next = Some(self.effect(&[&ran, next], &before, after));
-            }
-
-            let Err(later) = next else {
-                let open = self.stage.proxy.look().await?.open;
-                let leaks = open.len() > open_before
-                    && ran.hit().is_some_and(|hit| open.contains(&ran.requests[hit].connection));
-                if leaks && times < LEAKS_MAX && ran.harm.is_none() {
-                    continue;
-                }
-                return Ok(Ok(Episode { ran, is_alive: true }));
-            };
-
-            let again = if times > 1 {
-                format!("a connection stays open and unused, and after {times} such failures ")
-            } else {
-                String::new()
-            };
-            let clause = match self.stage.workers.iter().find(|worker| worker.has_quit()) {
-                Some(worker) => format!(
-                    "{} stops working and ends with exit code 0, so it is not restarted",
-                    worker.name()
-                ),
-                None => format!(
-                    "{again}the application does not work again: {} later, a run without a fault {}",
-                    text::span(began.elapsed()),
-                    complaint(&later)
-                ),
-            };
-            if began.elapsed() >= self.options.wait_limit {
-                self.proved.insert(Damage::Stuck);
-                self.note_time_out(true);
-            }
-
-            let is_alive = self.revive().await?;
-            if is_alive && ran.hit().is_none() {
-                self.baseline.doubts.push(format!("after some earlier case, {clause}"));
-            } else if is_alive || self.is_cause(&ran, &later) {
-                ran.other_harm = Some(Damage::Stuck.told(clause));
-                // Work that only waits for a broken worker is no harm of its own. The last count tells whether it was lost.
-                let is_counted_again = is_alive && self.counts_orders() && !self.options.prepares();
-                let is_awaited = |harm: &Harm| match harm.damage {
-                    Damage::Doubled => false,
-                    Damage::Lost if is_counted_again => false,
-                    _ => self.baseline.works_later,
-                };
-                ran.harm = ran.harm.filter(|harm| !is_awaited(harm)).or(ran.other_harm.clone());
-            } else if !is_alive {
-                self.baseline
-                    .doubts
-                    .push(format!("{clause}; if it has used up its data, renew that with --before"));
-            }
-            return Ok(Ok(Episode { ran, is_alive }));
-        }
-        unreachable!("the repeats have a limit")
-    }
-
-    /// If its request does not come, the command hangs, or an earlier case disturbs it, a case gets a second chance.
-    async fn reach(&mut self, fault: Fault) -> Res<Result<Episode, Harm>> {
-        match self.episode(fault).await? {
+    /// If its request does not come, or an earlier case disturbs it, a case gets a second chance.
+    async fn reach(&mut self, fault: Fault, is_repeated: bool) -> Res<Result<Episode, Harm>> {
+        match self.episode(fault, is_repeated).await? {
             Ok(Episode { ran, is_alive: true })
-                if ran.hit().is_none() || (ran.has_hung() || ran.is_disturbed()) && ran.harm.is_none() =>
+                if ran.hit().is_none() || ran.is_disturbed() && ran.harm.is_none() =>
             {
-                let mut second = self.episode(fault).await?;
+                let mut second = self.episode(fault, is_repeated).await?;
                 if let Ok(Episode { ran, .. }) = &mut second {
                     ran.is_mixed = ran.is_disturbed();
                 }
@@ -224,12 +31,7 @@ impl Runner<'_> {
 
     /// The fate of a case with these runs, and its reason. A harm counts only if each run has it.
     pub fn fate(&self, runs: &[Ran]) -> (Fate, String) {
-        let harm = |ran: &Ran| {
-            ran.harm.clone().filter(|it| {
-                ran.hit().is_some()
-                    && (!ran.has_hung() || matches!(it.damage, Damage::Stuck | Damage::GaveUp))
-            })
-        };
+        let harm = |ran: &Ran| ran.harm.clone().filter(|_| ran.hit().is_some());
         let (first, last) = (&runs[0], &runs[runs.len() - 1]);
         match (harm(first), harm(last)) {
             (Some(harm), Some(_)) => return (Fate::Harmful, harm.clause),
@@ -238,12 +40,17 @@ impl Runner<'_> {
             }
             (None, None) => {}
         }
+        if first.is_given_up {
+            return (Fate::Sound, String::new());
+        }
         if let Some(why) = runs.iter().find_map(Ran::incomplete) {
             return (Fate::NotReached, why);
         }
 
         if self.shares_locks && has_met_lock(first, self.baseline.requests_of(first.branch)) {
-            return (Fate::NeedsGalera, NEEDS_GALERA.to_owned());
+            let why =
+                format!("the second order has met a lock, which Galera has on one node only; {NAME_SERVER}");
+            return (Fate::NeedsGalera, why);
         }
 
         if let Some(mismatch) =
@@ -259,7 +66,7 @@ impl Runner<'_> {
     }
 
     /// True if the command has failed, although its order is stored.
-    pub fn is_stored_unconfirmed(&self, ran: &Ran) -> bool {
+    fn is_stored_unconfirmed(&self, ran: &Ran) -> bool {
         let usual = self.baseline.usual_in(ran.situation());
         let is_all_stored = |order: &Placed| match usual.copies.is_empty() {
             true => {
@@ -272,7 +79,14 @@ impl Runner<'_> {
 
         // One answer is enough for a buyer who has clicked twice.
         let is_told = ran.situation().orders == Orders::Repeated && ran.successes() > 0;
-        !is_told && ran.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order))
+        // `--before` may have stored the order's name, as in a cart.
+        let is_as_usual = || {
+            self.subject.orders.is_some()
+                || self.mismatch(&ran.effect.as_acknowledged(ran.orders.len())).is_none()
+        };
+        !is_told
+            && ran.orders.iter().any(|order| order.exit != Exit::Done && is_all_stored(order))
+            && is_as_usual()
     }
 
     /// Restarts the workers if this run has spoilt all later ones. Returns false if they stay spoilt, and are of no use as references.
@@ -301,13 +115,16 @@ impl Runner<'_> {
         let may_block = earlier.any(|it| it.may_conflict || it.kind == Kind::Lock);
         let mut fault = Fault {
             case: Case { branch, ..request.case(tried.case.failure) },
+            name: tried.case,
+            service: request.service,
             client: request.client,
             is_at_poll: request.is_poll,
             may_block,
             sequel: None,
         };
 
-        let Episode { ran, mut is_alive } = match self.reach(fault).await? {
+        let is_repeated = self.may_add_up(fault).await? && !self.repeated_faults.contains(&fault.kind());
+        let Episode { ran, mut is_alive } = match self.reach(fault, is_repeated).await? {
             Ok(episode) => episode,
             Err(broken) => {
                 tried.fate = Fate::NotReached;
@@ -317,14 +134,17 @@ impl Runner<'_> {
         };
         tried.runs.push(ran);
 
-        for sequel in self.options.rubric.as_ref().map(|it| it.sequels(&tried.runs[0])).unwrap_or_default() {
-            if !is_alive || self.fate(&tried.runs).0 != Fate::Sound {
+        for sequel in self.sequels(&tried.runs[0]).await? {
+            if !is_alive {
                 break;
             }
-            fault.sequel = Some(sequel);
-            if let Ok(episode) = self.reach(fault).await? {
-                is_alive = episode.is_alive;
-                tried.runs = vec![episode.ran];
+            let longer = Fault { sequel: Some(sequel), ..fault };
+            let Ok(episode) = self.reach(longer, false).await? else { continue };
+
+            is_alive = episode.is_alive;
+            if self.is_telling(sequel, &episode.ran) {
+                (fault, tried.runs) = (longer, vec![episode.ran]);
+                break;
             }
         }
 
@@ -335,18 +155,20 @@ impl Runner<'_> {
         }
 
         // A student's program is wrong if it has once spoilt the data, whatever a second run would do.
-        let is_of_data =
-            |harm: &Harm| matches!(harm.damage, Damage::Lost | Damage::Doubled | Damage::Broken(_));
-        // Nor is a long wait for a job repeated, once the verdict is decided.
+        let damage = tried.runs[0].harm.as_ref().map(|harm| harm.damage);
+        let is_of_data = matches!(damage, Some(Damage::Lost | Damage::Doubled | Damage::Broken(_)));
+        // Nor is a long wait for a job or for a command repeated, once the verdict is decided.
         let is_slow = self.is_decided() && tried.runs[0].waited() > self.baseline.short_wait;
-        let is_proved =
-            (self.options.rubric.is_some() || is_slow) && tried.runs[0].harm.as_ref().is_some_and(is_of_data);
+        let is_proved = (self.options.rubric.is_some() || is_slow) && is_of_data
+            || damage == Some(Damage::Hung) && self.proved.contains(&Damage::Hung);
+        // Earlier cases may have emptied most of a pool, which a restart has filled again.
+        let is_repeated = damage == Some(Damage::Stuck) && self.may_add_up(fault).await?;
 
         let fate = self.fate(&tried.runs).0;
         if goes_on
             && !is_proved
             && (fate == Fate::Harmful || fate == Fate::Differs && is_new)
-            && let Ok(again) = self.reach(fault).await?
+            && let Ok(again) = self.reach(fault, is_repeated).await?
         {
             is_alive = again.is_alive;
             tried.runs.push(again.ran);
@@ -363,6 +185,26 @@ impl Runner<'_> {
         }
 
         (tried.fate, tried.why) = self.fate(&tried.runs);
+        self.proved.extend(damage.filter(|it| *it == Damage::Hung && tried.fate == Fate::Harmful));
         Ok(is_alive)
+    }
+
+    /// Gives a harm that has shown only before a later fault to its case.
+    pub fn assign_aftermath(&mut self, cases: &mut [Tried]) {
+        let Some((case, harm)) = self.aftermath.take() else { return };
+        let Some(tried) = cases.iter_mut().find(|it| it.case == case && it.fate != Fate::Harmful) else {
+            return;
+        };
+
+        tried.runs.retain(|ran| ran.hit().is_some());
+        for ran in &mut tried.runs {
+            ran.other_harm = Some(harm.clone());
+            ran.harm = Some(harm.clone());
+        }
+        if tried.runs.is_empty() {
+            self.baseline.doubts.push(format!("at the case {case}: {}", harm.clause));
+        } else {
+            (tried.fate, tried.why) = self.fate(&tried.runs);
+        }
     }
 }

@@ -7,7 +7,7 @@ use crate::data::reset::{Start, Triggers};
 use crate::data::{Copies, Reading};
 use crate::idle::never_rests;
 use crate::judge::{Damage, Harm};
-use crate::runs::{Ran, Runner};
+use crate::runs::{BEFORE_FAILS, Ran, Runner};
 use crate::shell::Exit;
 use crate::situation::{Orders, Situation};
 use crate::stage::QUIET;
@@ -46,6 +46,8 @@ pub(crate) struct Baseline {
     pub branches: BTreeMap<Branch, Path>,
     /// What the same order leaves if it comes twice in a row, once a case has needed that. `Err` says why it is of no use.
     pub repeated: Option<Result<Usual, &'static str>>,
+    /// True if that is no more than one order leaves.
+    pub stores_repeat_once: bool,
     /// The keys that each order changes, and that expire.
     pub expiring: BTreeSet<Store>,
     /// The time of the command, and that to the end of all its work.
@@ -244,7 +246,17 @@ impl Runner<'_> {
         let untouched = self.gauge.now.clone();
         loop {
             step.now(&format!("run {}", samples.len() + 1));
-            let sample = self.sample(samples.last()).await?;
+            let listening = self.listening_workers();
+            let sample = self.sample(samples.last()).await;
+            let has_failed = match &sample {
+                Ok(sample) => matches!(sample.ran.orders[0].exit, Exit::Failed(_)) && excuses == 0,
+                Err(fail) => fail.what == BEFORE_FAILS,
+            };
+            if has_failed && samples.is_empty() && self.await_listener(listening, step).await? {
+                continue;
+            }
+
+            let sample = sample?;
             if matches!(sample.ran.orders[0].exit, Exit::Failed(_)) && sample.ran.is_quiet && excuses > 0 {
                 excuses -= 1;
                 continue;

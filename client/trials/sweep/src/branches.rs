@@ -112,8 +112,25 @@ impl Runner<'_> {
         !self.has_rules() && self.checker.check_as(two, &repeated.effect, &|it| self.ignores(it)).is_none()
     }
 
+    /// True if an order that has come twice has left no more than one.
+    fn is_stored_once(&self, repeated: &Ran) -> bool {
+        let mut usual = self.baseline.usual.copies.iter();
+        let has_usual_copies =
+            usual.all(|(store, count)| repeated.orders[0].copies.get(store) == Some(count));
+
+        has_usual_copies && (self.has_rules() || self.mismatch(&repeated.effect.as_acknowledged(1)).is_none())
+    }
+
+    /// Learns what the same order leaves if it comes twice in a row, unless that is known.
+    pub async fn know_repeat(&mut self) -> Res<()> {
+        if self.baseline.repeated.is_none() {
+            self.baseline.repeated = Some(self.learn_repeat().await?);
+        }
+        Ok(())
+    }
+
     /// Places one order twice in a row. `Err` says why it is of no use to place one twice at once.
-    pub async fn learn_repeat(&mut self) -> Res<Result<Usual, &'static str>> {
+    async fn learn_repeat(&mut self) -> Res<Result<Usual, &'static str>> {
         if self.options.has_checks() && !self.options.reset && self.options.rubric.is_none() {
             return Ok(Err("a repeated order could break a check for good; use --reset"));
         }
@@ -129,6 +146,7 @@ impl Runner<'_> {
             return Ok(Err("a repeated order breaks a check even without a race"));
         }
 
+        self.baseline.stores_repeat_once = self.is_stored_once(&ran);
         let usual = self.usual_of(&[&ran]);
         self.checker.add(ran.effect);
         Ok(Ok(usual))

@@ -5,6 +5,7 @@ use crate::accepted::Accepted;
 use crate::baseline::Baseline;
 use crate::runs::{Ran, Runner};
 use plait_control::aim::{Branch, Case, Change, Client, Failure, Kind, Request, Service};
+use plait_control::like::Like;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,8 +13,6 @@ use std::time::Duration;
 /// In a run with more requests than this, reads that follow reads are left out.
 const SHORT_RUN_MAX: usize = 50;
 pub(crate) const IS_KNOWN: &str = "the accepted file has it as a known finding";
-pub(crate) const NEEDS_GALERA: &str =
-    "the second order has met a lock, which Galera has on one node only; use --real sql";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -66,6 +65,16 @@ fn is_about_data(request: &Request) -> bool {
     request.kind != Kind::Setup || request.may_conflict || request.commits
 }
 
+/// True if only a cluster can give this failure to a request. One server has error 1213 only where a statement waits for a lock.
+fn needs_cluster(failure: Failure, request: &Request) -> bool {
+    match failure {
+        Failure::AmbiguousCommit | Failure::AmbiguousRollback => true,
+        Failure::Refused => request.service == Service::Sql,
+        Failure::Conflict => !matches!(request.kind, Kind::Write | Kind::LockingRead),
+        _ => false,
+    }
+}
+
 fn changes(request: &Request) -> bool {
     request.commits || request.kind >= Kind::Write
 }
@@ -79,6 +88,8 @@ struct Choice<'a> {
     accepted: &'a Accepted,
     /// True if a check or the effect can show the harm of a race.
     judges_races: bool,
+    /// True if a process of the application outlives an order.
+    has_company: bool,
 }
 
 impl Choice<'_> {
@@ -121,6 +132,7 @@ impl Choice<'_> {
 
         match failure {
             _ if options.rubric.as_ref().is_some_and(|rubric| !rubric.faults.contains(&failure)) => false,
+            _ if options.like == Some(Like::Innodb) && needs_cluster(failure, request) => false,
             // Galera repeats a single statement that came as text, once. A new row hardly meets two conflicts.
             Failure::Conflict => {
                 let is_repeated =
@@ -133,6 +145,8 @@ impl Choice<'_> {
             Failure::Race => may_race,
             Failure::DoubleClick => may_race && self.branch == Branch::Usual,
             Failure::Outage => !request.is_poll,
+            Failure::Silent => self.has_company && request.client != Client::Command && !request.is_poll,
+            Failure::Dropped => request.holds_lock && request.kind == Kind::Read && !request.may_conflict,
             Failure::PipelineLost => self.begins_pipeline(at),
             Failure::AmbiguousCommit | Failure::AmbiguousRollback => commits_rows,
             Failure::CommitLate => options.late_commits && commits_rows,
@@ -167,9 +181,14 @@ impl Choice<'_> {
         let is_first_of_service =
             || self.requests[..at].iter().all(|it| it.service != request.service || !is_about_data(it));
 
+        let is_first_of_client = || {
+            let is_alike = |it: &Request| (it.client, it.service) == (request.client, request.service);
+            !self.requests[..at].iter().any(|it| is_alike(it) && is_about_data(it) && !it.is_poll)
+        };
+
         // A line for a fault also covers the fault that only adds to it.
         let simpler = match failure {
-            Failure::Outage => Failure::RequestLost,
+            Failure::Outage | Failure::Dropped => Failure::RequestLost,
             Failure::DoubleClick => Failure::Race,
             _ => failure,
         };
@@ -185,6 +204,10 @@ impl Choice<'_> {
             Some("it commits nothing, so this is the same as a lost request")
         } else if failure == Failure::Outage && !request.commits && !is_first_of_service() {
             Some("an outage is tried at the first request and at the commits")
+        } else if failure == Failure::Silent && self.baseline.has_queue {
+            Some("a job without a time-out would be awaited for all of --wait-limit")
+        } else if failure == Failure::Silent {
+            (!is_first_of_client()).then_some("silence is tried at a client's first request")
         } else if failure == Failure::DoubleClick && !changes(request) {
             Some("the next write has the same case")
         } else if is_queued && failure != Failure::Refused {
@@ -253,8 +276,9 @@ impl Choice<'_> {
 }
 
 /// All possible cases. Those of writes and commits come first, and races last.
-pub(crate) fn choose(runner: &Runner<'_>) -> Vec<Tried> {
+pub(crate) fn choose(runner: &Runner<'_>, has_company: bool) -> Vec<Tried> {
     let (baseline, options) = (&runner.baseline, runner.options);
+    let judges_races = runner.judges_races();
     let mut cases = Vec::new();
     let mut first = 0;
 
@@ -262,8 +286,7 @@ pub(crate) fn choose(runner: &Runner<'_>) -> Vec<Tried> {
         let requests = baseline.requests_of(branch);
         let accepted = &runner.subject.accepted;
         cases.extend(
-            Choice { branch, requests, baseline, options, accepted, judges_races: runner.judges_races() }
-                .cases(first),
+            Choice { branch, requests, baseline, options, accepted, judges_races, has_company }.cases(first),
         );
         first += requests.len();
     }
@@ -271,10 +294,13 @@ pub(crate) fn choose(runner: &Runner<'_>) -> Vec<Tried> {
     cases.sort_by_cached_key(|tried| {
         let request = baseline.request(tried.request.expect("each has one so far"));
         let failure = tried.case.failure;
+        // A student is shown the simplest case: one of the faults that the assignment names first.
+        let rank = options.rubric.as_ref().and_then(|it| it.faults.iter().position(|own| *own == failure));
         (
+            rank,
             failure == Failure::DoubleClick,
             failure.is_race(),
-            failure == Failure::Outage,
+            matches!(failure, Failure::Outage | Failure::Silent),
             !request.commits,
             !changes(request),
         )

@@ -36,6 +36,8 @@ pub(crate) const UNFINISHED: &str = "the command fails, and leaves unfinished ro
 pub(crate) const ALMOST_DONE: &str = "the command fails with its work done, except for ";
 /// New rows with more unusual values than this are only called unfinished.
 const LISTED_VALUES_MAX: usize = 5;
+/// A failed order with more differences than this is not almost done.
+const EXCEPTIONS_MAX: usize = 3;
 
 /// Says whether a column is left out. One without a name stands for its store's rows.
 pub(crate) type Ignores<'a> = &'a dyn Fn(&Column) -> bool;
@@ -178,6 +180,8 @@ impl Checker {
         if found.acknowledged == 0 && single.are_only_new_rows(&differences, LISTED_VALUES_MAX) {
             differences.retain(|it| it.column.name.is_empty());
             lead = UNFINISHED;
+        } else if lead == ALMOST_DONE && differences.len() > EXCEPTIONS_MAX {
+            lead = FAILS;
         }
 
         differences.sort_by_key(|it| Reverse(it.size()));

@@ -31,7 +31,7 @@ impl Runner<'_> {
         let needs_restart = tried.runs.first().is_some_and(is_restarted);
 
         let mut has_changed = false;
-        for ran in tried.runs.iter_mut().filter(|ran| ran.hit().is_some()) {
+        for ran in tried.runs.iter_mut().filter(|ran| ran.hit().is_some() && !ran.is_given_up) {
             if !self.options.prepares() && !needs_restart {
                 ran.watched = ran.watched.map(|(since, _)| (since, Instant::now()));
             }
@@ -80,7 +80,7 @@ impl Runner<'_> {
     }
 
     /// Lets the application idle for a moment, and returns what it has sent.
-    async fn idle(&mut self) -> Res<Vec<Request>> {
+    pub async fn idle(&mut self) -> Res<Vec<Request>> {
         sleep(LOOK_AGAIN).await;
         let requests = self.stage.proxy.take().await?.requests;
         self.count(&requests, false).await.map(|_| requests)

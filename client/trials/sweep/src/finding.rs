@@ -5,7 +5,7 @@ use crate::cases::{Fate, Tried};
 use crate::judge::Damage;
 use crate::runs::Ran;
 use crate::trace::code;
-use crate::{Options, WAIT_LIMIT, reaction};
+use crate::{COMMAND_LIMIT, Options, WAIT_LIMIT, reaction};
 use plait_control::aim::{Branch, Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
 use plait_control::context::Context;
 use plait_control::text::{self, quoted};
@@ -17,7 +17,7 @@ const SHOWN_AFTER: usize = 8;
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
-    /// `lost`, `doubled`, `check` or `stuck`; in an assignment also `gave-up`.
+    /// `lost`, `doubled`, `check`, `stuck` or `unguarded`; in an assignment also `gave-up`.
     pub harm: &'static str,
     /// The harm of the first case, and its failure, as clauses.
     pub outcome: String,
@@ -90,6 +90,8 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::Race => format!("a second order passes before {name}"),
         Failure::DoubleClick => format!("the same order comes again, and passes before {name}"),
         Failure::Outage => format!("the server is away for some seconds from {name} on"),
+        Failure::Dropped => format!("the connection is lost after the answer to {name}"),
+        Failure::Silent => format!("the open connections get no answer from {name} on"),
         Failure::PipelineLost => format!("all answers to the pipeline that begins with {name} are lost"),
         Failure::AnswerLate => format!("the answer to {name} is late"),
         Failure::AmbiguousCommit => format!("{name} is committed, but gets error 1180"),
@@ -111,6 +113,19 @@ pub(crate) fn in_branch(branch: Branch) -> &'static str {
         Branch::Usual => "",
         Branch::First => " in the first order",
         Branch::Next => " in an order after another",
+    }
+}
+
+/// The rest of a case's clause, if more than its fault has happened in this run.
+pub(crate) fn sequel(ran: &Ran) -> String {
+    let mut faults = ran.requests.iter().filter_map(|it| Some((it.failure?, it)));
+    match (faults.next(), faults.next()) {
+        (Some((first, one)), Some((second, other))) if (first, one.key) == (second, other.key) => {
+            " twice in a row".to_owned()
+        }
+        (_, Some((failure, request))) => format!(", and then {}", clause(failure, request)),
+        _ if ran.is_redelivered => ", and the order is sent again".to_owned(),
+        _ => String::new(),
     }
 }
 
@@ -160,6 +175,10 @@ fn answer(request: &Request, is_muted: bool) -> String {
         (Some(Failure::Outage), _) => {
             "never arrives; all connections are closed, and new ones too".to_owned()
         }
+        (Some(Failure::Silent), _) => {
+            "never arrives; the open connections stay silent, and new ones work".to_owned()
+        }
+        (Some(Failure::Dropped), Outcome::Done) => "ok; then the connection is closed".to_owned(),
         (Some(Failure::RequestLost), _) => "never arrives; the connection is closed".to_owned(),
         (Some(Failure::AnswerLost), _) => "is done; the connection is closed before the answer".to_owned(),
         (_, Outcome::Error(error)) => format!("error {error}"),
@@ -225,7 +244,10 @@ pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
             answer: answer(request, is_muted),
             is_failure: request.failure.is_some(),
             event: failed.failure.filter(|_| at == first).and_then(event),
-            has_arrived: !matches!(request.failure, Some(Failure::RequestLost | Failure::Outage)),
+            has_arrived: !matches!(
+                request.failure,
+                Some(Failure::RequestLost | Failure::Outage | Failure::Silent)
+            ),
             is_answered: !is_muted && is_answered(request),
             skipped: at - std::mem::replace(&mut next, at + 1),
         }
@@ -239,7 +261,9 @@ pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
         return rubric.repeat.clone();
     }
 
+    let accepted = options.accepted.as_ref().map(|path| path.display().to_string());
     let once = [
+        ("accepted", &accepted),
         ("before", &options.before),
         ("command", &options.command),
         ("orders", &options.orders),
@@ -258,11 +282,17 @@ pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
     let flags = [
         (options.autocommit_conflicts, " --autocommit-conflicts".to_owned()),
         (options.reset, " --reset".to_owned()),
+        (options.like.is_some(), options.like.map(|like| format!(" --like {like}")).unwrap_or_default()),
+        (options.all, " --all".to_owned()),
         (options.no_values, " --no-values".to_owned()),
         (options.stale_reads, " --stale-reads".to_owned()),
         (options.late_commits, " --late-commits".to_owned()),
         (options.lost_writes, " --lost-writes".to_owned()),
         (options.late_by != LATE_BY, format!(" --late-by {}ms", options.late_by.as_millis())),
+        (
+            options.command_limit != COMMAND_LIMIT,
+            format!(" --command-limit {}ms", options.command_limit.as_millis()),
+        ),
         (options.wait_limit != WAIT_LIMIT, format!(" --wait-limit {}ms", options.wait_limit.as_millis())),
     ];
     let flags: String = flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag).collect();
@@ -280,7 +310,7 @@ pub(crate) fn findings(
     for tried in cases.iter().filter(|tried| tried.fate == Fate::Harmful) {
         let (ran, request) = (&tried.runs[0], baseline.request(tried.request.expect("it was tried")));
         let harm = ran.harm.as_ref().expect("it is harmful");
-        let reaction = reaction::of(baseline, ran, harm.damage, tried.is_late);
+        let reaction = reaction::of(baseline, ran, harm.damage, tried.is_late, options.like);
         if let Some((_, known)) = found.iter_mut().find(|(cause, _)| *cause == (harm.damage, reaction.cause))
         {
             known.cases.push(tried.case.to_string());
@@ -300,17 +330,10 @@ pub(crate) fn findings(
             .filter(|store| was_awaited && !baseline.usual.copies.contains_key(store));
         let kept =
             elsewhere.next().map(|store| format!(" The order's name is still in {}.", code(&store.name)));
-        let sequel = match ran.requests.iter().filter_map(|it| Some((it.failure?, it))).nth(1) {
-            Some((failure, it)) if (failure, it.key) == (tried.case.failure, request.key) => {
-                " twice in a row".to_owned()
-            }
-            Some((failure, it)) => format!(", and then {}", clause(failure, it)),
-            None => String::new(),
-        };
         let finding = Finding {
             harm: harm.damage.word(),
             outcome: format!("{}{when}", harm.clause),
-            failure: clause(tried.case.failure, request) + in_branch(tried.case.branch) + &sequel,
+            failure: clause(tried.case.failure, request) + in_branch(tried.case.branch) + &sequel(ran),
             request: request.shape.clone(),
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,

@@ -6,6 +6,7 @@ use crate::runs::{Ran, Runner};
 use crate::stage::QUIET;
 use crate::trace::{code, targets};
 use plait_control::aim::{Change, Client, Kind, REQUESTS_MAX, Request, Service};
+use plait_control::context::Step;
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
 use plait_control::text;
@@ -82,6 +83,29 @@ impl Runner<'_> {
 
     pub fn has_leftovers(&self) -> bool {
         self.stage.shell.mark().find().iter().any(|(_, role)| *role == COMMAND)
+    }
+
+    pub fn listening_workers(&self) -> usize {
+        self.stage.workers.iter().filter(|worker| worker.listens()).count()
+    }
+
+    /// Waits until more than `before` workers listen, because a server may connect long before that.
+    /// Returns false if none has begun to within the time for a start.
+    pub async fn await_listener(&mut self, before: usize, step: &Step<'_>) -> Res<bool> {
+        let began = Instant::now();
+        step.now("the first order has failed; waiting for a worker to open its port (--command-limit)");
+
+        while self.listening_workers() <= before {
+            if before == self.stage.workers.len() || began.elapsed() >= self.options.command_limit {
+                return Ok(false);
+            }
+            self.stage.workers.iter().try_for_each(|worker| worker.check())?;
+            sleep(LOOK_EVERY).await;
+        }
+
+        let requests = self.stage.proxy.take().await?.requests;
+        self.account.enter_idle(requests.iter().filter(|it| matches!(it.client, Client::Worker(_))));
+        Ok(true)
     }
 
     /// Starts the workers, and learns the background. Returns the keys and files that they have made at their start,

@@ -1,14 +1,14 @@
 //! Decides whether a run has done harm: by the copies of its order, by the user's checks, or by its effect.
 
 use crate::Options;
-use crate::check::{Multiple, Store};
+use crate::check::{Area, Multiple, Store};
 use crate::data::Copies;
 use crate::data::sql::{SHOWN_CHARS_MAX, Sql};
 use crate::runs::{Placed, Ran, Runner};
 use crate::shell::{Exit, Shell};
 use crate::situation::Orders;
 use crate::trace::code;
-use plait_control::aim::plain;
+use plait_control::aim::{Failure, plain};
 use plait_control::fail::{Fail, Res};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,6 +19,10 @@ pub(crate) enum Damage {
     Broken(usize),
     /// The application does not work again.
     Stuck,
+    /// The command does not end.
+    Hung,
+    /// It goes on without a lock that a fault has taken from it, and a second order gets in between.
+    Unguarded,
     /// The command of an assignment has not succeeded.
     GaveUp,
 }
@@ -35,7 +39,8 @@ impl Damage {
             Damage::Lost => "lost",
             Damage::Doubled => "doubled",
             Damage::Broken(_) => "check",
-            Damage::Stuck => "stuck",
+            Damage::Stuck | Damage::Hung => "stuck",
+            Damage::Unguarded => "unguarded",
             Damage::GaveUp => "gave-up",
         }
     }
@@ -124,7 +129,7 @@ pub(crate) fn miscounted(
 impl Runner<'_> {
     /// The harm that the data of a run proves.
     pub fn harm(&self, ran: &Ran) -> Option<Harm> {
-        self.harm_to_copies(ran).or_else(|| self.harm_to_changes(ran))
+        self.harm_to_copies(ran).or_else(|| self.harm_to_changes(ran)).or_else(|| self.harm_of_lost_lock(ran))
     }
 
     /// The harm to the rows that have an order's name.
@@ -167,7 +172,18 @@ impl Runner<'_> {
             false => named.contains_key(store),
         };
 
-        let multiple = mismatch.multiple(is_own, !named.is_empty())?;
+        // A key that all orders share is no cached page, if it keeps the name of each and no worker takes that out.
+        let is_record = |store: &Store| {
+            store.area == Area::Keys
+                && !store.name.contains('?')
+                && !self.baseline.has_queue
+                && !ran.is_disturbed()
+                && !self.baseline.expiring.contains(store)
+                && self.baseline.usual.is_beside_orders(store)
+        };
+
+        let multiple =
+            mismatch.multiple(is_own, !named.is_empty()).or_else(|| mismatch.multiple(is_record, false))?;
         let harm = match multiple {
             Multiple::Repeated(column, count) => Damage::Doubled.told(format!(
                 "the order's change of {} is made {}",
@@ -180,5 +196,24 @@ impl Runner<'_> {
             )),
         };
         (!self.subject.accepted.allows(&mismatch, &self.cause(ran))).then_some(harm)
+    }
+
+    /// The harm if a client has written without the lock that its failure has freed, and the rival's order shows that.
+    fn harm_of_lost_lock(&self, ran: &Ran) -> Option<Harm> {
+        let failed = &ran.requests[ran.hit()?];
+        let held = ran.requests.iter().find(|it| it.failure == Some(Failure::Race))?;
+
+        // An order may fail only at its end, when it releases a lock that it no longer has.
+        let mut writes = self.baseline.usual_in(ran.situation()).counted(&ran.requests);
+        let are_both_stored = writes.all(|(_, found, usual)| found >= 2 * usual);
+        let effect = ran.effect.as_acknowledged(2);
+        let mismatch = self.mismatch(if are_both_stored { &effect } else { &ran.effect })?;
+
+        let is_harm = failed.holds_lock
+            && !held.holds_lock
+            && held.is_stored
+            && !self.subject.accepted.allows(&mismatch, &self.cause(ran));
+        let clause = "the two orders leave other data than two in a row";
+        is_harm.then(|| Damage::Unguarded.told(clause))
     }
 }

@@ -3,7 +3,8 @@
 //! It is a trial, in these steps:
 //! 1. `idle`, `baseline` and `branches` learn what the application sends and changes without a fault.
 //! 2. `cases` chooses the cases. Each is a `situation` and a failure.
-//! 3. `attempt` tries each case. `stage` runs the command, the front doors make the failure, and `data` reads what has changed.
+//! 3. `attempt` tries each case: its fault, each `sequel`, and the `recovery`.
+//!    `stage` runs the command, the front doors make the failure, and `data` reads what has changed.
 //!    `check` compares that with the `references`, and `judge` decides whether a difference proves a harm.
 //! 4. `closing` counts everything again. `finding` and `review` explain the result, and `verdict` sums up.
 //!
@@ -27,12 +28,15 @@ mod judge;
 mod junit;
 mod locks;
 mod peers;
+mod progress;
 mod proxy;
 mod reaction;
+mod recovery;
 mod references;
 mod review;
 mod rubric;
 mod runs;
+mod sequel;
 mod shell;
 mod situation;
 mod stage;
@@ -51,26 +55,26 @@ pub use shell::{ASIDE_VARIABLE, EndCommands, Transcript};
 pub use verdict::{Counts, Harmless, Swept};
 
 use accepted::Accepted;
-use cases::{Fate, SlowCases, Tried};
-use plait_control::aim::{Case, Failure};
+use cases::Tried;
+use plait_control::account::statuses;
+use plait_control::aim::Case;
 use plait_control::cluster::Login;
-use plait_control::context::{Context, Step};
+use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::health::{SWEEP, States};
+use plait_control::home;
+use plait_control::like::Like;
 use plait_control::operation::{self, Run, Title, Undo};
 use plait_control::ops::env;
-use plait_control::{home, text};
 use plait_site::doors::{self, LeaveDoors};
 use plait_trial::{Setup, Trial, check_out};
 use runs::Runner;
-use serde_json::json;
-use std::collections::BTreeSet;
-use std::io::IsTerminal;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+use unseen::Unseen;
 
-/// A log shows no step while it runs, so it gets a line at this interval.
-const NOTE_EVERY: Duration = Duration::from_secs(30);
+/// The usual [`Options::command_limit`].
+const COMMAND_LIMIT: Duration = Duration::from_secs(60);
 /// The usual [`Options::wait_limit`]. Many queues deliver a job again within 90 s.
 pub const WAIT_LIMIT: Duration = Duration::from_secs(100);
 
@@ -90,6 +94,8 @@ pub struct Options {
     pub reset: bool,
     /// Commands that run during the whole sweep.
     pub workers: Vec<String>,
+    /// The database of the user's production. `None`: Galera's errors, and the locks of this cluster.
+    pub like: Option<Like>,
     /// If there are any, only these are tried.
     pub cases: Vec<Case>,
     /// Also tries the cases that can hardly differ from others.
@@ -134,6 +140,8 @@ struct Subject {
     orders: Option<String>,
     accepted: Accepted,
     variables: Vec<(&'static str, String)>,
+    /// True if the cluster's locks hold on all nodes.
+    shares_locks: bool,
 }
 
 /// Rails prefers this variable to `DATABASE_URL`, whose scheme it would take for the name of its adapter.
@@ -145,7 +153,7 @@ fn rails_url(variables: &[(&str, String)]) -> Option<(&'static str, String)> {
 }
 
 impl Subject {
-    fn of(ctx: &Context, options: &Options) -> Res<Subject> {
+    fn of(ctx: &Context, options: &Options, shares_locks: bool) -> Res<Subject> {
         let (site, mut variables) = (doors::running(ctx)?, env::variables(ctx)?);
         variables.extend(site.as_ref().map(|layout| ("SITE_URL", layout.url())));
         variables.extend([
@@ -178,6 +186,7 @@ impl Subject {
             orders,
             accepted: Accepted::read(options, &Login::told(&ctx.place)?.database)?,
             variables,
+            shares_locks,
         })
     }
 }
@@ -195,87 +204,40 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
         return Err(Fail::usage("there are too many workers", why).next("let one --worker start several"));
     }
     options.junit.as_deref().map_or(Ok(()), check_out)?;
-    Subject::of(ctx, options)
+
+    let shares_locks =
+        states.services.sql.shares_locks() && !statuses(&states.accounts).all(|it| it.galera_compat);
+    if options.like == Some(Like::Galera) && shares_locks {
+        let why = "the locks of this cluster hold on all nodes, and Galera's hold on one";
+        return Err(Fail::state("--like galera needs a cluster that follows Galera's rules", why)
+            .next(ctx.command("up --set galera_compat=on"))
+            .next("or start one with the real Galera: plait up --real sql"));
+    }
+    Subject::of(ctx, options, shares_locks)
 }
 
-/// Tries the cases in their order, until the time is up.
-async fn try_all(
+/// Tries the cases, and counts everything again. Returns what that leaves open.
+async fn try_and_count(
+    run: &Run<'_>,
     runner: &mut Runner<'_>,
     cases: &mut [Tried],
     ends: Option<Instant>,
-    step: &Step<'_>,
-) -> Res<()> {
-    let (began, mut noted, mut harmful) = (Instant::now(), Instant::now(), 0);
-    let mut open: Vec<&mut Tried> = cases.iter_mut().filter(|tried| tried.fate == Fate::OutOfTime).collect();
-    let count = open.len();
-    let mut told = BTreeSet::new();
-    let mut has_failed = false;
-    let mut is_alive = true;
-    let mut slow = SlowCases::default();
+) -> Res<Unseen> {
+    run.step("cases", "failing each request in turn", async |step| {
+        progress::try_all(runner, cases, ends, step).await
+    })
+    .await?;
 
-    for (done, tried) in open.iter_mut().enumerate() {
-        if ends.is_some_and(|ends| Instant::now() >= ends) {
-            break;
-        }
-
-        let request = runner.baseline.request(tried.request.expect("it is to be tried")).clone();
-        if has_failed && runner.options.rubric.is_some() {
-            (tried.fate, tried.why) = (Fate::LeftOut, "an earlier case has failed".to_owned());
-            continue;
-        } else if !is_alive {
-            (tried.fate, tried.why) = (
-                Fate::NotReached,
-                "the application no longer works; --worker and --before can renew it".to_owned(),
-            );
-            continue;
-        } else if let Some(why) = slow.excuse(tried.case.failure, &request) {
-            (tried.fate, tried.why) = (Fate::LeftOut, why.to_owned());
-            continue;
-        }
-
-        if tried.case.failure == Failure::DoubleClick {
-            if runner.baseline.repeated.is_none() {
-                runner.baseline.repeated = Some(runner.learn_repeat().await?);
-            }
-            if let Some(Err(why)) = runner.baseline.repeated {
-                let is_named = !runner.options.cases.is_empty();
-                (tried.fate, tried.why) =
-                    (if is_named { Fate::NotReached } else { Fate::LeftOut }, why.to_owned());
-                continue;
-            }
-        }
-
-        let each = if done == 0 { 2 * runner.baseline.span } else { began.elapsed() / done as u32 };
-        let left = each * (count - done) as u32;
-        let left = ends.map_or(left, |ends| left.min(ends.saturating_duration_since(Instant::now())));
-        let now = format!("{} of {count}, {harmful} harmful, about {} left", done + 1, text::span(left));
-        step.figures(
-            &now,
-            &json!({ "done": done as f64 / count as f64, "harmful": harmful, "left_s": left.as_secs() }),
-        );
-        if !std::io::stderr().is_terminal() && noted.elapsed() >= NOTE_EVERY {
-            runner.ctx.note(&format!("case {now}"));
-            noted = Instant::now();
-        }
-
-        let case_began = Instant::now();
-        is_alive = runner.try_watching_locks(tried).await?;
-        tried.took = case_began.elapsed();
-        if !runner.options.all && runner.options.cases.is_empty() {
-            slow.note(tried, &request, &runner.baseline);
-        }
-        if tried.fate == Fate::Harmful
-            && runner.options.rubric.is_none()
-            && told.insert(tried.why.replace(char::is_numeric, ""))
-        {
-            runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
-        }
-        harmful += usize::from(tried.fate == Fate::Harmful);
-        has_failed |= matches!(tried.fate, Fate::Harmful | Fate::NotReached);
-    }
-    Ok(())
+    run.step("recount", "counting everything again", async |step| {
+        let doubts = runner.finish(cases, step).await?;
+        let mut unseen = Unseen::of(runner, cases).await?;
+        unseen.doubts.splice(..0, doubts);
+        Ok(unseen)
+    })
+    .await
 }
 
+/// Once the references exist, this gives a verdict, whatever ends the cases.
 async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Option<Instant>) -> Res<Swept> {
     let (ctx, options) = (run.ctx, runner.options);
     let mut triggers = None;
@@ -288,24 +250,25 @@ async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Op
     })
     .await?;
 
-    let mut cases = cases::choose(runner);
+    let mut cases = cases::choose(runner, runner.has_company().await?);
     runner.gauge.spent = Duration::ZERO;
-    run.step("cases", "failing each request in turn", async |step| {
-        try_all(runner, &mut cases, ends, step).await
-    })
-    .await?;
-    let doubts = run
-        .step("recount", "counting everything again", async |step| runner.finish(&mut cases, step).await)
-        .await?;
+    let (unseen, stop) = match try_and_count(run, runner, &mut cases, ends).await {
+        Ok(unseen) => (unseen, None),
+        Err(stop) => {
+            progress::cut_short(&mut cases);
+            runner.assign_aftermath(&mut cases);
+            (Unseen::after_stop(runner, &stop), Some(stop))
+        }
+    };
 
     runner.save_recording(&cases)?;
-    let groups = review::groups(runner, &mut cases)?;
-    let swept = verdict::finish(trial, runner, &cases, groups, doubts).await?;
+    let groups = review::groups(runner, &mut cases, options.accept && stop.is_none())?;
+    let swept = verdict::finish(trial, runner, &cases, groups, unseen)?;
     if let Some(path) = &options.junit {
         home::write(path, &junit::document(&swept, &runner.baseline, &cases))?;
     }
 
-    Ok(swept)
+    Ok(Swept { stop, ..swept })
 }
 
 /// Ends the application, and does the last reset. That also follows a failure or Ctrl-C.
@@ -321,7 +284,8 @@ async fn restore(Runner { ctx, stage, mut gauge, naming, start, .. }: Runner<'_>
     gauge.check_complete()
 }
 
-async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept> {
+/// Leaves the verdict in `result`. A failure after that still lets the operation undo its changes.
+async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut Option<Swept>) -> Res<()> {
     let (ctx, site) = (run.ctx, doors::running(run.ctx)?);
     let ends = options.time_limit.map(|limit| Instant::now() + limit);
     ctx.note(&format!(
@@ -339,29 +303,44 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject) -> Res<Swept
         Setup { name: "sweep", processes: 2, out: options.out.clone(), ..Setup::default() },
     )?;
     let mut runner = Runner::new(&trial, options, subject).await?;
-    let swept = Box::pin(examine(run, &trial, &mut runner, ends)).await;
-    let swept = match (swept, restore(runner).await) {
+    let examined = Box::pin(examine(run, &trial, &mut runner, ends)).await;
+    let ended = examined.and_then(|swept| result.insert(swept).stop.clone().map_or(Ok(()), Err));
+    match (ended, restore(runner).await) {
         (Err(fail), Err(second)) => Err(fail.leaving(&format!("The data is NOT reset: {}.", second.why))),
-        (swept, restored) => restored.and(swept),
+        (ended, restored) => restored.and(ended),
     }?;
 
     if site.is_some() {
         run.step("site", "giving the site its own ports back", async |_| LeaveDoors {}.undo(ctx).await)
             .await?;
     }
-    Ok(swept)
+    Ok(())
 }
 
 pub async fn sweep(ctx: &Context, options: &Options) -> Res<Swept> {
     let began = Instant::now();
-    let swept = operation::run(ctx, Title::single(SWEEP), check(ctx, options), async |run, subject| {
-        Box::pin(steps(run, options, &subject)).await
+    let mut result = None;
+    let ended = operation::run(ctx, Title::single(SWEEP), check(ctx, options), async |run, subject| {
+        Box::pin(steps(run, options, &subject, &mut result)).await
     })
     .await;
 
-    if let (Err(fail), Some(path)) = (&swept, &options.junit) {
-        // The first failure is the one to tell.
-        let _ = home::write(path, &junit::of_failure(fail, began.elapsed()));
+    match (result, ended) {
+        (Some(swept), Ok(())) => Ok(swept),
+        (Some(swept), Err(fail)) if swept.stop.is_some() => {
+            ctx.note(&format!("{}: {}", fail.what, fail.why));
+            Ok(Swept { stop: Some(fail), ..swept })
+        }
+        (Some(swept), Err(fail)) => {
+            Err(fail.leaving(&format!("The report is in {}.", swept.ended.report.display())))
+        }
+        (None, ended) => {
+            let fail = ended.expect_err("steps that succeed leave a verdict");
+            if let Some(path) = &options.junit {
+                // The first failure is the one to tell.
+                let _ = home::write(path, &junit::of_failure(&fail, began.elapsed()));
+            }
+            Err(fail)
+        }
     }
-    swept
 }

@@ -5,10 +5,12 @@
 use crate::cases::Tried;
 use crate::runs::{Ran, Runner};
 use crate::unseen::Unseen;
-use plait_control::aim::{Kind, Outcome, Request};
+use plait_control::aim::{Kind, Outcome, Request, Service};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use plait_control::ops::risks::{self, Counts, Rule};
+
+pub(crate) const NAME_SERVER: &str = "name your server with --like, or use --real sql";
 
 /// The kind of lock in words; `None` if the rule is about something else.
 fn kind(rule: Rule) -> Option<&'static str> {
@@ -46,7 +48,7 @@ pub(crate) fn has_met_lock(ran: &Ran, usual: &[Request]) -> bool {
     let is_rival = |(_, it): &(usize, &Request)| {
         it.is_of_second_run && matches!(it.kind, Kind::Lock | Kind::LockingRead)
     };
-    ran.hit().is_some_and(|hit| ran.requests[hit].holds_lock)
+    ran.hit().map(|hit| &ran.requests[hit]).is_some_and(|it| it.holds_lock && it.service == Service::Sql)
         && ran.requests.iter().enumerate().filter(is_rival).any(has_met)
 }
 
@@ -78,7 +80,7 @@ impl Runner<'_> {
             *rule != Rule::Serializable && counts.contains_key(&(Rule::Conflict, table.clone()))
         };
         for lock in counts.keys().filter(is_met).filter_map(named) {
-            let doubt = format!("a race has met {lock}, which on Galera locks one node only; use --real sql");
+            let doubt = format!("a race has met {lock}, which on Galera locks one node only; {NAME_SERVER}");
             if !self.baseline.doubts.contains(&doubt) {
                 self.baseline.doubts.push(doubt);
             }
@@ -93,7 +95,8 @@ impl Unseen {
         let locks: Vec<String> = counted_since(ctx, before).await?.keys().filter_map(named).collect();
         if !locks.is_empty() {
             self.caveats += "; some of its locks hold only on Plait";
-            self.outside.push(format!("Galera's weaker form of {} (--real sql)", locks.join(", ")));
+            self.outside
+                .push(format!("Galera's weaker form of {} (--like galera, or --real sql)", locks.join(", ")));
         }
         Ok(())
     }

@@ -8,6 +8,7 @@ use crate::runs::Ran;
 use crate::situation::Orders;
 use crate::trace::{Usual, code};
 use plait_control::aim::{Change, Failure, Kind, Outcome, Request};
+use plait_control::like::Like;
 use plait_control::text::counted;
 
 const UNIQUE_KEY: &str = "Give each order a unique key, and store it in the same transaction. A retry then fails with a duplicate-key error.";
@@ -64,7 +65,7 @@ impl Trace<'_> {
             .map(|(write, ..)| write)
     }
 
-    fn uses_old_read(&self) -> Option<Reaction> {
+    fn uses_old_read(&self, like: Option<Like>) -> Option<Reaction> {
         let stored = || {
             self.later
                 .iter()
@@ -86,7 +87,11 @@ impl Trace<'_> {
             "The second order changed what it had read with {}, and then it wrote there.",
             code(&read.shape)
         );
-        let remedy = "Let one statement test and change the data. On Galera, a named lock or FOR UPDATE holds on one node only.";
+        let remedy = if like == Some(Like::Innodb) {
+            "Let one statement test and change the data, or read it FOR UPDATE in the same transaction."
+        } else {
+            "Let one statement test and change the data. On Galera, a named lock or FOR UPDATE holds on one node only."
+        };
         reaction(("old read", read.key), sentence, remedy)
     }
 
@@ -207,7 +212,11 @@ impl Trace<'_> {
     /// States only what was seen.
     fn observation(&self) -> Reaction {
         let mut later = self.later.iter().filter(|it| it.kind != Kind::Setup && !it.is_delayed);
-        let end = if self.ran.successes() > 0 { "succeeded" } else { "failed" };
+        let end = match self.ran.successes() {
+            _ if self.ran.has_hung() => "did not end",
+            0 => "failed",
+            _ => "succeeded",
+        };
         let count = match later.clone().count() {
             0 => "no more requests".to_owned(),
             count => counted(count as u64, "more request"),
@@ -218,7 +227,10 @@ impl Trace<'_> {
 
         let is_on_request =
             matches!(self.failure, Failure::StaleRead | Failure::WriteLost) || self.failure.is_race();
-        let key = self.missing().filter(|_| self.damage != Damage::Stuck).map_or(0, |write| write.key);
+        let key = self
+            .missing()
+            .filter(|_| !matches!(self.damage, Damage::Stuck | Damage::Hung))
+            .map_or(0, |write| write.key);
         let cause = (if is_on_request { self.failure.word() } else { "" }, key);
         Reaction {
             sentence: format!("It sent {count}, and committed {stored}. The command {end}."),
@@ -229,7 +241,13 @@ impl Trace<'_> {
 }
 
 /// `is_late` is true if the order has got a copy after its run.
-pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) -> Reaction {
+pub(crate) fn of(
+    baseline: &Baseline,
+    ran: &Ran,
+    damage: Damage,
+    is_late: bool,
+    like: Option<Like>,
+) -> Reaction {
     let (requests, mut hit) = (&ran.requests, ran.hit().expect("a harmful case was reached"));
     let mut failure = requests[hit].failure.expect("it is the one");
     // A race may have ended in a conflict.
@@ -254,7 +272,22 @@ pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) 
             "New connections could write, and those that were open could not.",
             "Close a connection after error 1290. If your failovers close all connections, accept the line `ignore fault read-only`.",
         ),
-        _ if damage == Damage::Stuck => None,
+        Failure::Silent if damage == Damage::Stuck && !trace.failed.has_timed_out => reaction(
+            ("silent", 0),
+            "New connections worked, and it kept waiting on those that were open.",
+            "Give each request a time-out, and close its connection after that. If your server ends silent connections itself, accept the line `ignore fault silent`.",
+        ),
+        _ if matches!(damage, Damage::Stuck | Damage::Hung) => None,
+        _ if damage == Damage::Unguarded => reaction(
+            ("lost lock", 0),
+            "It went on without the lock or the WATCH that it had held.",
+            "A lock ends with its connection. After an error or a reconnection, take it again, and read again.",
+        ),
+        _ if ran.is_redelivered && damage == Damage::Lost => reaction(
+            ("marker", 0),
+            "The first attempt left a part of its work, and the second acknowledged the order without the rest.",
+            "Store the mark of a finished order in the transaction of its work. Where that can't be, store it last, and let the work be repeatable.",
+        ),
         Failure::LockTimeout if damage == Damage::Doubled => {
             trace.keeps_half_transaction().or_else(|| trace.repeats_write())
         }
@@ -266,7 +299,7 @@ pub(crate) fn of(baseline: &Baseline, ran: &Ran, damage: Damage, is_late: bool) 
             "It stores a repeated order only once, unless the repeat comes before the first is committed.",
             UNIQUE_KEY,
         ),
-        _ if failure.is_race() => trace.uses_old_read(),
+        _ if failure.is_race() => trace.uses_old_read(like),
         Failure::StaleRead | Failure::WriteLost => trace.repeats_write(),
         _ => [
             Trace::goes_on_without_transaction,

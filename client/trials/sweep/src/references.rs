@@ -113,8 +113,10 @@ impl Runner<'_> {
     /// Runs the orders of a situation in a row, without a fault.
     pub async fn reference_run(&mut self, situation: Situation) -> Res<Ran> {
         let orders = self.new_orders(situation.orders);
-        self.prepare(situation.branch, &orders).await?;
-        self.experiment(situation.branch, &orders).await
+        match self.prepare(situation.branch, &orders).await? {
+            Some(unprepared) => Ok(unprepared),
+            None => self.experiment(situation.branch, &orders).await,
+        }
     }
 
     /// Returns false if the run is unfit to be a reference.
@@ -193,8 +195,8 @@ impl Runner<'_> {
 
         for ran in tried.runs.iter_mut().filter(|ran| !ran.is_mixed) {
             ran.differences = self.mismatch(&ran.effect).map(|it| it.from_usual).unwrap_or_default();
-            let is_of_data =
-                ran.harm.as_ref().is_some_and(|it| matches!(it.damage, Damage::Lost | Damage::Doubled));
+            let damage = ran.harm.as_ref().map(|it| it.damage);
+            let is_of_data = matches!(damage, Some(Damage::Lost | Damage::Doubled | Damage::Unguarded));
             if is_of_data && self.harm(ran).is_none() {
                 ran.harm = ran.other_harm.clone();
             }

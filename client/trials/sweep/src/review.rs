@@ -3,12 +3,13 @@
 use crate::accepted::{ignoring, with_cause};
 use crate::cases::{Fate, Tried};
 use crate::check::{Area, Column, Mismatch, Store, lines};
+use crate::data::keyspace::EXPIRES;
 use crate::finding::Message;
 use crate::runs::{Ran, Runner};
 use crate::situation::Orders;
 use crate::trace::writes_to;
 use crate::{finding, verdict};
-use plait_control::aim::{Change, Failure, Request};
+use plait_control::aim::{Branch, Change, Failure, Request};
 use plait_control::fail::Res;
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,11 +89,21 @@ fn suggestions(runner: &Runner<'_>, cases: &[Tried]) -> BTreeMap<Store, &'static
     let with_orders: BTreeSet<&Store> =
         runs().flat_map(|ran| &ran.orders).flat_map(|it| it.copies.keys()).collect();
     let unexplained: BTreeSet<Store> = runner.checker.unexplained().into_iter().map(|it| it.store).collect();
+    // Later orders share a key whose expiry only the first one sets, so that key is no session.
+    let loses_first_expiry = |store: &Store| {
+        let of_first = runs().filter(|ran| ran.branch == Branch::First);
+        of_first.flat_map(|ran| &ran.differences).any(|it| it.column == store.column(EXPIRES))
+    };
+
     let reason = |store: &Store| match store.area {
+        Area::Keys if loses_first_expiry(store) => None,
         Area::Table if !with_orders.contains(store) && unexplained.contains(store) => {
             runner.checker.has_expiry_times(store).then_some("Its rows expire, and may be sessions.")
         }
         Area::Files if store.name.ends_with(".log") => Some("These files may be logs."),
+        Area::Keys if runner.baseline.has_queue && runner.baseline.usual.is_beside_orders(store) => {
+            Some("These keys still have the name of an order that is done, and may be a queue's history.")
+        }
         Area::Keys if with_orders.contains(store) => None,
         Area::Keys if runner.baseline.has_queue => Some("These keys may be a queue's bookkeeping."),
         Area::Keys if runner.baseline.expiring.contains(store) => {
@@ -247,10 +258,10 @@ fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried]) -> Review<'a> {
     review
 }
 
-/// With `--accept`, this also adds the open groups to the file, and judges the cases as the next sweep will.
-pub(crate) fn groups(runner: &mut Runner<'_>, cases: &mut [Tried]) -> Res<Vec<Group>> {
+/// If it `accepts`, this also adds the open groups to the file, and judges the cases as the next sweep will.
+pub(crate) fn groups(runner: &mut Runner<'_>, cases: &mut [Tried], accepts: bool) -> Res<Vec<Group>> {
     let Review { mut groups, mut suggested, .. } = review(runner, cases);
-    if !runner.options.accept {
+    if !accepts {
         return Ok(groups);
     }
 

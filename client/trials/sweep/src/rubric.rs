@@ -9,7 +9,7 @@ use crate::data::sql::{Sql, quoted};
 use crate::judge::{Damage, Harm};
 use crate::runs::Ran;
 use crate::shell::Transcript;
-use plait_control::aim::{Case, Failure, Kind, Request, Service};
+use plait_control::aim::{Failure, Kind, Request};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use std::collections::BTreeMap;
@@ -65,32 +65,6 @@ impl Rubric {
             }
         }
         Ok(None)
-    }
-
-    /// The faults for the retry that this run has shown: the same again, a rival, and after a failed commit also others.
-    pub(crate) fn sequels(&self, ran: &Ran) -> Vec<Case> {
-        let Some((failed, retry)) = ran.hit().and_then(|hit| ran.requests[hit..].split_first()) else {
-            return Vec::new();
-        };
-        let Some(same) = failed.failure.filter(|it| self.twice && it.can_recur()) else { return Vec::new() };
-
-        let first = |kind: Kind| retry.iter().find(|it| it.service == Service::Sql && it.kind >= kind);
-        let after_commit = |kind: Kind| first(kind).filter(|_| failed.may_commit);
-        let targets = [
-            (same, retry.iter().find(|it| it.key == failed.key)),
-            (Failure::RequestLost, after_commit(Kind::Read)),
-            (Failure::Conflict, after_commit(Kind::Write)),
-            (Failure::Race, after_commit(Kind::Write)),
-            // The rival comes between the rollback and the retry's first look at the data.
-            (Failure::Race, first(Kind::Read)),
-        ];
-
-        let wanted = targets.into_iter().filter(|(failure, _)| self.faults.contains(failure));
-        let case =
-            |(failure, request): (Failure, Option<&Request>)| Some(Case { nth: 1, ..request?.case(failure) });
-        let mut cases: Vec<Case> = wanted.filter_map(case).collect();
-        cases.dedup();
-        cases
     }
 
     /// The doubt if the program has avoided what the assignment is about.

@@ -10,15 +10,19 @@ use crate::data::{Copies, Gauge, Reading};
 use crate::judge::{self, Damage, Harm};
 use crate::peers::{Seen, Watch};
 use crate::proxy::Proxy;
+use crate::recovery::FaultKind;
 use crate::shell::{Exit, Shell};
 use crate::situation::{Orders, Situation};
 use crate::stage::{Fault, Stage};
 use crate::workers::Worker;
 use crate::{Options, Subject};
-use plait_control::aim::{Branch, Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in};
+use plait_control::aim::{
+    Branch, Case, Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in,
+};
 use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
+use plait_control::like::Like;
 use plait_control::ops::risks;
 use plait_control::process::mark::HELPER;
 use plait_control::service::Services;
@@ -31,6 +35,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
+pub(crate) const BEFORE_FAILS: &str = "the command of --before does not work";
 /// Time between two looks at the data while work is awaited.
 pub(crate) const LOOK_AGAIN: Duration = Duration::from_millis(250);
 /// `--settle` has stood still if it is silent for so much longer than usual.
@@ -58,6 +63,10 @@ pub(crate) struct Ran {
     pub settled: Duration,
     /// True if `--settle` has failed, and was run again.
     pub has_settled_again: bool,
+    /// True if the order has failed, and was sent again.
+    pub is_redelivered: bool,
+    /// True if the sweep has stopped waiting for an order on a silent connection. Its data is not judged.
+    pub is_given_up: bool,
     pub is_quiet: bool,
     /// The ports of nodes that were used past the front doors. Only the baseline looks for them.
     pub bypassed: BTreeSet<String>,
@@ -89,6 +98,13 @@ pub(crate) struct Ran {
 }
 
 impl Ran {
+    /// A run whose `--before` has had this failure.
+    fn unprepared(branch: Branch, orders: &[u64], failure: &str) -> Ran {
+        let exit = Exit::Unprepared(failure.to_owned());
+        let placed = |number: &u64| Placed { number: *number, exit: exit.clone(), copies: Copies::new() };
+        Ran { branch, orders: orders.iter().map(placed).collect(), is_quiet: true, ..Ran::default() }
+    }
+
     pub fn situation(&self) -> Situation {
         Situation::of(self.branch, &Vec::from_iter(self.orders.iter().map(|order| order.number)))
     }
@@ -118,8 +134,13 @@ impl Ran {
         self.requests.iter().any(|it| it.is_delayed && it.is_stored && it.client != Client::Command)
     }
 
+    /// The rest of a sentence about its command, if that has not ended.
+    fn hang(&self) -> Option<String> {
+        self.orders.iter().find(|order| matches!(order.exit, Exit::Hung(_)))?.exit.failure()
+    }
+
     pub fn has_hung(&self) -> bool {
-        self.orders.iter().any(|order| matches!(order.exit, Exit::Hung(_)))
+        self.hang().is_some()
     }
 
     /// True if a late answer has changed nothing.
@@ -141,10 +162,9 @@ impl Ran {
 
     /// The reason why the run does not show all that the application does.
     pub fn incomplete(&self) -> Option<String> {
-        let hung = self.orders.iter().find(|order| matches!(order.exit, Exit::Hung(_)));
         if self.requests.len() >= REQUESTS_MAX {
             Some(format!("the command sent more than {REQUESTS_MAX} requests"))
-        } else if let Some(failure) = hung.and_then(|order| order.exit.failure()) {
+        } else if let Some(failure) = self.hang() {
             Some(format!("the command {failure}"))
         } else if self.hit().is_none() {
             Some(self.orders[0].exit.failure().map_or("its request did not come".to_owned(), |it| {
@@ -191,6 +211,13 @@ pub(crate) struct Runner<'a> {
     watched_runs: usize,
     /// The queues in which a job has stayed for all of `--wait-limit`.
     pub dead_ends: BTreeSet<Store>,
+
+    /// The case of the latest fault. Once there is one, each failure is evidence about the application.
+    pub last_case: Option<Case>,
+    /// The harm that has shown only after its case, before the next fault.
+    pub aftermath: Option<(Case, Harm)>,
+    /// The faults that the application has had many times in a row.
+    pub repeated_faults: BTreeSet<FaultKind>,
 }
 
 impl<'a> Runner<'a> {
@@ -205,7 +232,8 @@ impl<'a> Runner<'a> {
             late_by: options.late_by,
             login: [user, password],
             keeps_values: !options.no_values,
-            races_on_one_node: options.rubric.is_some() && !options.workers.is_empty(),
+            races_on_one_node: options.like == Some(Like::Innodb)
+                || options.rubric.is_some() && !options.workers.is_empty(),
             lags_long: options.rubric.is_some(),
         };
 
@@ -248,7 +276,7 @@ impl<'a> Runner<'a> {
             account,
             proved,
             orders_made: 0,
-            shares_locks: Services::at(&ctx.place)?.sql.shares_locks() && options.rubric.is_none(),
+            shares_locks: subject.shares_locks && options.like.is_none() && options.rubric.is_none(),
             earlier_risks: risks::counts(ctx).await?,
             checker: Checker::default(),
             confirmed: BTreeSet::new(),
@@ -258,6 +286,9 @@ impl<'a> Runner<'a> {
             connections: BTreeSet::new(),
             watched_runs: 0,
             dead_ends: BTreeSet::new(),
+            last_case: None,
+            aftermath: None,
+            repeated_faults: BTreeSet::new(),
         })
     }
 
@@ -328,19 +359,31 @@ impl<'a> Runner<'a> {
         numbers
     }
 
-    /// Makes the data on which these orders of a branch begin.
-    pub async fn prepare(&mut self, branch: Branch, orders: &[u64]) -> Res<()> {
-        if branch != Branch::Next {
-            return self.reset(branch, orders).await;
-        }
+    /// Makes the data on which these orders of a branch begin. If `--before` fails, this returns the run that can't begin.
+    /// Before the first fault, that is an error.
+    pub async fn prepare(&mut self, branch: Branch, orders: &[u64]) -> Res<Option<Ran>> {
+        let failure = if branch == Branch::Next {
+            let earlier = self.new_orders(Orders::One);
+            let failure = self.reset(Branch::Usual, &earlier).await?;
+            if failure.is_none() {
+                self.experiment(Branch::Usual, &earlier).await?;
+            }
+            failure
+        } else {
+            self.reset(branch, orders).await?
+        };
 
-        let earlier = self.new_orders(Orders::One);
-        self.reset(Branch::Usual, &earlier).await?;
-        self.experiment(Branch::Usual, &earlier).await.map(drop)
+        let Some(failure) = failure else { return Ok(None) };
+        if self.last_case.is_none() {
+            return Err(Fail::state(BEFORE_FAILS, format!("it {failure}"))
+                .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+        }
+        self.stage.shell.end_leftovers();
+        Ok(Some(Ran::unprepared(branch, orders, &failure)))
     }
 
-    /// Does what `--reset` and `--before` ask for.
-    async fn reset(&mut self, branch: Branch, orders: &[u64]) -> Res<()> {
+    /// Does what `--reset` and `--before` ask for. Returns the failure of `--before`.
+    async fn reset(&mut self, branch: Branch, orders: &[u64]) -> Res<Option<String>> {
         if let Some(start) = if branch == Branch::First { &self.first_start } else { &self.start } {
             let is_alone = self.baseline.is_known()
                 && !self.baseline.works_later
@@ -353,14 +396,18 @@ impl<'a> Runner<'a> {
             }
         }
 
-        let Some(line) = &self.options.before else { return Ok(()) };
+        let Some(line) = &self.options.before else { return Ok(None) };
         for order in BTreeSet::from_iter(orders) {
             if let Some(failure) = self.stage.shell.run(line, &self.stage.name(*order)).await?.failure() {
-                return Err(Fail::state("the command of --before does not work", format!("it {failure}"))
-                    .next(format!("try it with the variables of: {}", self.ctx.command("env"))));
+                // It may have removed orders before it failed.
+                self.gauge.read(&[], &self.naming).await?;
+                if self.subject.orders.is_none() {
+                    self.census.note(&self.gauge.copies, true);
+                }
+                return Ok(Some(failure));
             }
         }
-        self.count(&[], true).await.map(drop)
+        self.count(&[], true).await.map(|_| None)
     }
 
     /// Reads what the run has sent and left so far, and compares that with the usual.
@@ -489,7 +536,9 @@ impl<'a> Runner<'a> {
     pub async fn run(&mut self, fault: Fault) -> Res<Result<(Ran, Reading), Harm>> {
         let Situation { branch, orders } = fault.situation();
         let orders = self.new_orders(orders);
-        self.prepare(branch, &orders).await?;
+        if let Some(unprepared) = self.prepare(branch, &orders).await? {
+            return Ok(Ok((unprepared, self.gauge.now.clone())));
+        }
         if let Some(broken) = self.broken(orders[0]).await? {
             self.stage.shell.end_leftovers();
             return Ok(Err(broken));
@@ -501,6 +550,13 @@ impl<'a> Runner<'a> {
             self.stage.proxy.take().await?;
             self.observe(&mut ran, &before).await?;
             return self.close(&ran).await.map(|()| Ok((ran, before)));
+        }
+
+        self.last_case = Some(fault.name);
+        if ran.is_given_up {
+            self.count(&ran.requests, false).await?;
+            self.stage.shell.end_leftovers();
+            return self.stage.proxy.take().await.map(|_| Ok((ran, before)));
         }
 
         self.judge(&mut ran, &before).await?;
@@ -516,6 +572,8 @@ impl<'a> Runner<'a> {
         if let Some(rubric) = &self.options.rubric {
             ran.harm = ran.harm.take().filter(|_| !ran.has_hung()).or(crate::rubric::misconduct(&ran));
             ran.output = rubric.transcript.lines();
+        } else if let Some(failure) = ran.hang() {
+            ran.harm = Some(Damage::Hung.told(format!("the command hangs: it {failure}")));
         }
 
         self.end_wait(&mut ran);

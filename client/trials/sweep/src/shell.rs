@@ -37,6 +37,8 @@ pub(crate) enum Exit {
     Failed(String),
     /// It has not ended within this time.
     Hung(Duration),
+    /// It has not begun, because `--before` has had this failure.
+    Unprepared(String),
 }
 
 impl Exit {
@@ -46,6 +48,7 @@ impl Exit {
             Exit::Done => None,
             Exit::Failed(why) => Some(format!("failed with {why}")),
             Exit::Hung(limit) => Some(format!("did not end within {} (--command-limit)", text::span(*limit))),
+            Exit::Unprepared(failure) => Some(format!("could not begin, because --before {failure}")),
         }
     }
 }

@@ -9,10 +9,11 @@ use crate::data::sql::Sql;
 use crate::judge::Harm;
 use crate::proxy::{LOOK_SOON, Proxy};
 use crate::runs::{Placed, Ran};
+use crate::sequel::Sequel;
 use crate::shell::{ASIDE_VARIABLE, Exit, Shell};
 use crate::situation::Situation;
 use crate::workers::Worker;
-use plait_control::aim::{Branch, Case, Client, Failure, Kind, Look, Order, Plan, REQUESTS_MAX};
+use plait_control::aim::{Branch, Case, Client, Failure, Kind, Look, Order, Plan, REQUESTS_MAX, Service};
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::process::mark::COMMAND;
@@ -43,23 +44,27 @@ const LAG_ALLOWANCE: Duration = Duration::from_secs(55);
 const OUTAGE_MIN: Duration = Duration::from_secs(2);
 /// After a failure, `--settle` gets so many attempts, as cron would run it again.
 const SETTLE_ATTEMPTS: usize = 3;
+/// An order that has failed is sent again at most so often. Its first repeat may only meet a closed connection.
+const REDELIVERIES: usize = 2;
 
 /// A case, with the facts of its request.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Fault {
     pub case: Case,
+    /// The same as the user has named it.
+    pub name: Case,
+    pub service: Service,
     pub client: Client,
     pub is_at_poll: bool,
     /// True if the first run of a race has taken a lock before it is held.
     pub may_block: bool,
-    /// The failure that the retry meets.
-    pub sequel: Option<Case>,
+    pub sequel: Option<Sequel>,
 }
 
 impl Fault {
     /// Only the last of its failures may need the sweep's help.
     pub fn last(self) -> Failure {
-        self.sequel.unwrap_or(self.case).failure
+        self.sequel.and_then(Sequel::case).unwrap_or(self.case).failure
     }
 
     pub fn situation(self) -> Situation {
@@ -338,6 +343,25 @@ impl Stage<'_> {
         Ok(())
     }
 
+    /// Does what a buyer does who has got no success: gives up on a silent server, or sends the order again.
+    async fn follow_up(&self, scene: &Scene<'_>, fault: Fault, ran: &mut Ran) -> Res<()> {
+        let order = &mut ran.orders[0];
+        if fault.last() == Failure::Silent && matches!(order.exit, Exit::Hung(_)) {
+            order.exit = Exit::Failed("no answer".to_owned());
+            ran.is_given_up = true;
+        }
+
+        for _ in 0..REDELIVERIES {
+            if fault.sequel != Some(Sequel::Redelivery) || !matches!(order.exit, Exit::Failed(_)) {
+                break;
+            }
+            self.await_quiet(scene.baseline.quiet_after_fault).await?;
+            *order = self.buy(&scene.shell, 0, order.number).await?;
+            ran.is_redelivered = true;
+        }
+        Ok(())
+    }
+
     async fn act(&self, scene: &Scene<'_>, fault: Option<Fault>) -> Res<Ran> {
         let began = scene.began;
         let mut ran = Ran { branch: scene.situation.branch, ..Ran::default() };
@@ -346,6 +370,9 @@ impl Stage<'_> {
             ran.orders.push(self.buy(&scene.shell, 0, *order).await?);
         }
         scene.has_command_ended.set(true);
+        if let Some(fault) = fault {
+            self.follow_up(scene, fault, &mut ran).await?;
+        }
         ran.orders.extend(scene.second.lock().await.take());
         (ran.took, ran.watched) = (began.elapsed(), Some((Instant::now(), Instant::now())));
 
@@ -366,6 +393,35 @@ impl Stage<'_> {
         Ok(ran)
     }
 
+    /// Places orders one after another for as long as the outage lasts that the first one meets. Returns their number.
+    pub async fn place_during_outage(&self, fault: Fault, orders: &[u64], baseline: &Baseline) -> Res<usize> {
+        let mut shell = self.shell.in_role(COMMAND);
+        shell.limit += self.allowance(Failure::Outage, baseline);
+        self.proxy.begin(Plan { case: Some(fault.case), orders: orders.to_vec(), ..Plan::default() }).await?;
+
+        let (count, is_over) = (Cell::new(0), Cell::new(false));
+        let place = async {
+            for order in orders {
+                self.buy(&shell, 0, *order).await?;
+                count.update(|count| count + 1);
+                if !self.proxy.look().await?.is_held {
+                    break;
+                }
+            }
+            is_over.set(true);
+            Ok(())
+        };
+        let end_outage = async {
+            self.watch(|look| look.is_held, || is_over.get()).await?;
+            let ends = Instant::now() + self.options.late_by.max(OUTAGE_MIN);
+            self.watch(|_| Instant::now() >= ends, || is_over.get()).await?;
+            self.proxy.order(Order::Release).await
+        };
+        tokio::try_join!(place, end_outage)?;
+
+        self.await_quiet(baseline.quiet_after_fault).await.map(|_| count.get())
+    }
+
     /// Runs the command for each order: in a race, or one after the other. The run stays open at the doors.
     pub async fn perform(
         &self,
@@ -378,6 +434,9 @@ impl Stage<'_> {
         let failure = fault.map(Fault::last);
         let mut shell = self.shell.in_role(COMMAND);
         shell.limit += failure.map(|it| self.allowance(it, baseline)).unwrap_or_default();
+        if failure == Some(Failure::Silent) {
+            shell.limit = self.options.late_by + baseline.short_wait;
+        }
         shell.transcript.clear();
 
         let copy = if failure == Some(Failure::FailoverRace) {
@@ -388,7 +447,7 @@ impl Stage<'_> {
         let plan = Plan {
             case: fault.map(|fault| fault.case),
             is_at_poll: fault.is_some_and(|fault| fault.is_at_poll),
-            sequel: fault.and_then(|fault| fault.sequel),
+            sequel: fault.and_then(|fault| fault.sequel?.case()),
             orders: orders.to_vec(),
             finds_pipelines: !baseline.is_known(),
         };

@@ -84,6 +84,11 @@ impl Usual {
         }
     }
 
+    /// True if an order's name remains in this store, although its own rows are elsewhere.
+    pub fn is_beside_orders(&self, store: &Store) -> bool {
+        self.named.contains(store) && !self.copies.contains_key(store)
+    }
+
     /// True if an order is in each store that it belongs in.
     pub fn has_stored(&self, copies: &Copies) -> bool {
         !self.copies.is_empty() && self.copies.keys().all(|store| copies.contains_key(store))

@@ -2,14 +2,15 @@
 
 use crate::branches::OWN_WRITES_MAX;
 use crate::cases::{Fate, IS_KNOWN, Tried};
+use crate::check::Area;
 use crate::peers::{self, Seen};
 use crate::runs::Runner;
 use crate::situation::Situation;
 use crate::trace::code;
 use crate::verdict::said;
-use plait_control::aim::{Branch, Client, Failure, Kind, Service, is_one_step};
+use plait_control::aim::{Client, Failure, Kind, Request, Service, is_one_step};
 use plait_control::cluster::Cluster;
-use plait_control::fail::Res;
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::ports::BLOCK;
 use plait_control::text::{counted, span};
 use std::time::Duration;
@@ -33,24 +34,61 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
         fates().any(|fate| fate == Fate::LeftOut) && fates().any(|fate| fate != Fate::LeftOut)
     };
 
+    let has_request = |is_wanted: fn(&Request) -> bool| baseline.requests.iter().any(is_wanted);
+    let commits_rows = has_request(|it| it.commits && it.service == Service::Sql);
+    let runs = || cases.iter().flat_map(|tried| &tried.runs);
+    let has_retried = runs().any(|ran| {
+        let later = ran.hit().map(|hit| &ran.requests[hit + 1..]).unwrap_or_default();
+        ran.orders.len() == 1 && later.iter().any(|it| it.kind == Kind::Write)
+    });
+    let has_waited = runs()
+        .flat_map(|ran| &ran.requests)
+        .any(|it| it.failure == Some(Failure::AnswerLate) && !it.has_timed_out);
+    let is_spared = |failure: Failure| {
+        let mut fates = cases.iter().filter(|it| it.case.failure == failure).map(|it| it.fate).peekable();
+        fates.peek().is_some() && fates.all(|fate| fate == Fate::LeftOut)
+    };
+    let late_by = span(options.late_by);
+
     let parts = [
         (!runner.judges_races(), format!("two orders at once, and {repeat}, which need a check")),
-        (why_no_repeat.is_some(), format!("{repeat}, because {}", why_no_repeat.unwrap_or(&""))),
-        (!options.reset, "the first order (--reset)".to_owned()),
         (
-            options.reset && !baseline.branches.contains_key(&Branch::First),
-            "the first order, which is tried only at writes of its own".to_owned(),
+            runner.judges_races() && !cases.iter().any(|it| it.case.failure == Failure::Race),
+            "two orders at once, because none can pass between the requests of another".to_owned(),
         ),
+        (
+            runner.judges_races() && why_no_repeat.is_some(),
+            format!("{repeat}, because {}", why_no_repeat.unwrap_or(&"")),
+        ),
+        (!options.reset, "the first order (--reset)".to_owned()),
         (
             is_partly_tried(Failure::AnswerLate) || is_partly_tried(Failure::Outage),
             "late answers and outages at each request (--all)".to_owned(),
         ),
-        (!options.stale_reads, "stale reads (--stale-reads)".to_owned()),
-        (!options.late_commits, "commits that land after a retry has begun (--late-commits)".to_owned()),
-        (!options.lost_writes, "lost writes of the cache (--lost-writes)".to_owned()),
+        (
+            baseline.has_queue && !options.all && is_spared(Failure::Silent),
+            "a silent server, and one fault many times in a row, at a queue's worker (--all)".to_owned(),
+        ),
+        (
+            !options.stale_reads && has_request(|it| it.is_for_reader),
+            "stale reads (--stale-reads)".to_owned(),
+        ),
+        (
+            !options.late_commits && commits_rows && has_retried,
+            "commits that land after a retry has begun (--late-commits)".to_owned(),
+        ),
+        (
+            !options.lost_writes && has_request(|it| it.commits && it.service == Service::Cache),
+            "lost writes of the cache (--lost-writes)".to_owned(),
+        ),
         (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
-        (true, format!("time-outs and outages over {} (--late-by)", span(options.late_by))),
-        (true, format!("work after a pause of {} (--settle)", span(window))),
+        (
+            has_waited,
+            format!(
+                "delays over {late_by} (--late-by): a client has waited out the whole delay, so it may have no time-out"
+            ),
+        ),
+        (baseline.works_later, format!("work after a pause of {} (--settle)", span(window))),
         (
             runner.connections.contains(&Seen::Forbidden),
             "other servers, because the system hides the sockets".to_owned(),
@@ -61,7 +99,8 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
             "the other servers of a process that the sweep has not started (--worker)".to_owned(),
         ),
         (!runner.has_rules() && !runner.gauge.reads_files(), "the files, which were not read".to_owned()),
-        (true, "faults of files, a fault in a repeated order, and two faults at once".to_owned()),
+        (runner.checker.stores().any(|it| it.area == Area::Files), "faults of files".to_owned()),
+        (has_retried, "a second fault in a retry".to_owned()),
     ];
     parts.into_iter().filter(|(applies, _)| *applies).map(|(_, part)| part).collect()
 }
@@ -72,6 +111,7 @@ impl Unseen {
             Unseen { outside: outside(runner, cases, runner.window().await?), ..Unseen::default() };
         unseen.outside.extend(runner.subject.accepted.ignored().iter().map(|it| format!("{it} (ignored)")));
         unseen.add_known(runner, cases);
+        unseen.add_completed(cases);
         unseen.add_open_writes(runner);
         if runner.options.rubric.is_some() {
             return Ok(unseen);
@@ -88,6 +128,19 @@ impl Unseen {
         Ok(unseen)
     }
 
+    /// For a sweep that has ended early. It asks no server, because a question may have been cut short.
+    pub fn after_stop(runner: &Runner<'_>, stop: &Fail) -> Unseen {
+        let doubt = match stop.code {
+            Code::Interrupted => "the sweep was interrupted".to_owned(),
+            _ => format!("the sweep had to end early, because {}: {}", stop.what, stop.why),
+        };
+        Unseen {
+            doubts: [vec![doubt], runner.baseline.doubts.clone()].concat(),
+            outside: vec!["the last count of all orders".to_owned()],
+            ..Unseen::default()
+        }
+    }
+
     fn add_known(&mut self, runner: &Runner<'_>, cases: &[Tried]) {
         let known: Vec<&Tried> = cases.iter().filter(|tried| tried.why == IS_KNOWN).collect();
         if let Some(first) = known.first() {
@@ -95,6 +148,17 @@ impl Unseen {
             self.caveats += &format!("; known findings leave out {count}");
             self.outside
                 .push(format!("{count} of known findings, such as when {}", said(&runner.baseline, first)));
+        }
+    }
+
+    fn add_completed(&mut self, cases: &[Tried]) {
+        let is_completed = |tried: &&Tried| tried.fate == Fate::Sound && tried.runs[0].is_redelivered;
+        let count = cases.iter().filter(is_completed).count() as u64;
+        if count > 0 {
+            self.caveats += &format!(
+                "; in {}, a failed order is complete only once it is sent again",
+                counted(count, "case")
+            );
         }
     }
 

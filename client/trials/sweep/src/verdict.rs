@@ -8,7 +8,7 @@ use crate::runs::Runner;
 use crate::situation::Situation;
 use crate::unseen::Unseen;
 use plait_control::aim::Failure;
-use plait_control::fail::Res;
+use plait_control::fail::{Fail, Res};
 use plait_control::text::{count, counted};
 use plait_trial::preset::SCHEMA;
 use plait_trial::{Ended, Trial, Verdict};
@@ -50,13 +50,18 @@ pub struct Swept {
     /// Each situation that was tried, with the faults that have shown no harm in it.
     pub harmless: Vec<Harmless>,
     /// The situations and faults that were not tried.
-    pub outside: String,
+    pub outside: Vec<String>,
+    /// The failure or the signal that has ended it early.
+    pub stop: Option<Fail>,
 }
 
 /// A case as a clause, or its name if it has no request.
 pub(crate) fn said(baseline: &Baseline, tried: &Tried) -> String {
     let clause = |at: usize| {
-        finding::clause(tried.case.failure, baseline.request(at)) + finding::in_branch(tried.case.branch)
+        let sequel = tried.runs.first().map(finding::sequel).unwrap_or_default();
+        finding::clause(tried.case.failure, baseline.request(at))
+            + finding::in_branch(tried.case.branch)
+            + &sequel
     };
     tried.request.map_or_else(|| tried.case.to_string(), clause)
 }
@@ -130,14 +135,13 @@ fn claim(runner: &Runner<'_>, tried: u64, harmless: &[Harmless]) -> String {
 }
 
 /// Writes the verdict and the report.
-pub(crate) async fn finish(
+pub(crate) fn finish(
     trial: &Trial,
-    runner: &mut Runner<'_>,
+    runner: &Runner<'_>,
     cases: &[Tried],
     differences: Vec<Group>,
-    mut doubts: Vec<String>,
+    unseen: Unseen,
 ) -> Res<Swept> {
-    let unseen = Unseen::of(runner, cases).await?;
     let (options, baseline) = (runner.options, &runner.baseline);
     let of = |fates: &[Fate]| cases.iter().filter(|tried| fates.contains(&tried.fate)).count() as u64;
     let counts = Counts {
@@ -150,10 +154,7 @@ pub(crate) async fn finish(
         not_tried: of(&[Fate::OutOfTime, Fate::NeedsGalera]),
     };
     let findings = finding::findings(&trial.ctx, options, baseline, cases);
-    let unconfirmed = cases.iter().filter(|tried| {
-        tried.fate == Fate::Unconfirmed
-            || tried.fate == Fate::Differs && runner.is_stored_unconfirmed(&tried.runs[0])
-    });
+    let unconfirmed = cases.iter().filter(|tried| tried.fate == Fate::Unconfirmed);
     let unconfirmed: Vec<String> = unconfirmed.map(|tried| said(baseline, tried)).collect();
     let stored_late = cases.iter().filter(|tried| tried.is_late && tried.fate == Fate::Sound);
     let stored_late: Vec<String> = stored_late.map(|tried| said(baseline, tried)).collect();
@@ -165,13 +166,12 @@ pub(crate) async fn finish(
         .collect();
 
     let harmless = harmless(cases, &differences);
-    let outside = unseen.outside.join("; ");
-    doubts.extend(unseen.doubts);
+    let Unseen { mut doubts, caveats, outside } = unseen;
     doubts.extend(options.rubric.as_ref().and_then(|rubric| rubric.doubt(&baseline.requests, cases)));
     doubts.extend(doubts_of_cases(trial, baseline, cases, &differences));
     let violation = |finding: &Finding| format!("if {}, {}", finding.failure, finding.outcome);
     let verdict = Verdict {
-        kept: claim(runner, counts.tried, &harmless) + &unseen.caveats,
+        kept: claim(runner, counts.tried, &harmless) + &caveats,
         violations: findings.iter().map(violation).collect(),
         doubts,
     };
@@ -183,7 +183,7 @@ pub(crate) async fn finish(
         json!({ "case": it.case.to_string(), "request": it.request, "failure": it.case.failure, "branch": it.case.branch, "fate": it.fate, "why": it.why })
     });
     let own = json!({
-        "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "harmless": harmless, "outside": outside, "failures": Failure::SWEPT,
+        "counts": counts, "findings": findings, "unconfirmed": unconfirmed, "harmless": harmless, "outside": outside.join("; "), "like": options.like, "failures": Failure::SWEPT,
         "usual": usual, "varying": varying, "differences": differences, "stored_late": stored_late, "measuring_s": runner.gauge.spent.as_secs_f64(),
         "recorded": recorded.collect::<Value>(), "cases": each.collect::<Value>(),
     });
@@ -198,5 +198,6 @@ pub(crate) async fn finish(
         differences,
         harmless,
         outside,
+        stop: None,
     })
 }

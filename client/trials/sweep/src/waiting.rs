@@ -105,7 +105,7 @@ impl Runner<'_> {
         let copies = ran.orders.iter().filter_map(|order| self.gauge.copies.get(&order.number));
         let queues: Vec<Store> = copies.flat_map(|it| self.queues(it)).cloned().collect();
         self.dead_ends.extend(queues);
-        self.proved.extend(ran.harm.iter().map(|harm| harm.damage));
+        self.proved.extend(ran.harm.iter().map(|harm| harm.damage).filter(|it| *it != Damage::Hung));
         ran.given_up_at = ran.lacks_work.then(|| self.stage.starts());
     }
 }

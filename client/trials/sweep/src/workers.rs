@@ -83,6 +83,11 @@ impl Worker {
         own.map(|(process, _)| process.pid).collect()
     }
 
+    /// True if it has opened a port or a socket for clients of its own.
+    pub fn listens(&self) -> bool {
+        self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening(pid)))
+    }
+
     /// True if it has ended with exit code 0, and has left no daemon.
     pub fn has_quit(&self) -> bool {
         *self.ended.borrow() == Some(Exit::Done) && self.pids().is_empty()
@@ -130,8 +135,7 @@ impl Worker {
 
             let has_connected =
                 proxy.look().await?.connects.get(&self.shell.role) > Some(&self.connects.get());
-            if has_connected || self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening(pid)))
-            {
+            if has_connected || self.listens() {
                 return Ok(());
             }
         }

@@ -17,7 +17,7 @@ use crate::net::Net;
 use crate::task;
 use login::Login;
 use plait_base::Slot;
-use plait_proto::doors::announced_primary;
+use plait_proto::doors::{announced_primary, are_sentinels_away};
 use plait_replica::cache::args::{Args, is};
 use plait_replica::cache::{Pipeline, glob};
 use plait_wire::resp::{Commands, Limits, Parser, Reply};
@@ -139,6 +139,10 @@ impl Sentinel {
         let mut leaders = self.doors.leader();
         let mut last = *leaders.borrow_and_update();
         loop {
+            if are_sentinels_away(&self.run_dir) {
+                return Ok(());
+            }
+
             let mut commands = Commands::default();
             let taken = match parser.parse(&mut buffer, LIMITS, &mut commands) {
                 Ok(taken) => taken,

@@ -8,6 +8,7 @@ use crate::verb::run::on_private_cluster;
 use plait_control::aim::{Failure, LATE_BY};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::like::Like;
 use plait_control::ops::sessions::SqlSession;
 use plait_control::ops::up;
 use plait_control::ports::ANY_BASE;
@@ -210,6 +211,7 @@ fn options(assignment: &Assignment, args: &GradeArgs, transcript: Transcript) ->
         // Galera's own retry of a single statement may meet the second conflict.
         autocommit_conflicts: task.twice,
         late_commits: faults.contains(&Failure::CommitLate),
+        like: task.like,
         late_by: LATE_BY,
         wait_limit: WAIT_LIMIT * scale,
         time_limit: Some(TIME_LIMIT * scale),
@@ -229,10 +231,11 @@ fn options(assignment: &Assignment, args: &GradeArgs, transcript: Transcript) ->
 
 /// Starts the private cluster, with the assignment's tables. Returns the base of its ports.
 pub(super) async fn prepare(private: &Context, assignment: &Assignment, scale: u32) -> Res<u16> {
+    let is_galera = assignment.task.like == Some(Like::Galera);
     let settings = up::Options {
         port_base: Some(ANY_BASE),
         timing_scale: Some(scale.max(TIMING_SCALE_MIN)),
-        set: vec!["files.mount=false".into()],
+        set: vec!["files.mount=false".into(), format!("galera_compat={is_galera}")],
     };
     let up = up::up(private, &settings, None).await?;
     up.out.map_or(Ok(()), Err)?;
@@ -260,7 +263,8 @@ pub(super) async fn prepare(private: &Context, assignment: &Assignment, scale: u
 
 /// The inner error says why the solution could not be swept.
 async fn sweep(private: &Context, options: &Options) -> Res<Result<Swept, Fail>> {
-    match plait_sweep::sweep(private, options).await {
+    let whole = |swept: Swept| swept.stop.clone().map_or(Ok(swept), Err);
+    match plait_sweep::sweep(private, options).await.and_then(whole) {
         Err(fail) if fail.code != Code::WrongState => Err(fail),
         swept => Ok(swept),
     }

@@ -45,10 +45,14 @@ impl Prepared {
 
     /// Notes the statement, if this command has prepared one.
     pub fn add(&mut self, command: &[u8], answer: &Following) {
-        let Some(id) = answer.statement else { return };
+        if let Some(id) = answer.statement {
+            self.insert(id, answer.parameters, command);
+        }
+    }
+
+    pub fn insert(&mut self, id: u32, parameters: u16, command: &[u8]) {
         let text = String::from_utf8_lossy(&command[HEADER_BYTES + 1..]).into_owned();
-        self.statements
-            .insert(id, Statement { text, parameters: answer.parameters.into(), types: Vec::new() });
+        self.statements.insert(id, Statement { text, parameters: parameters.into(), types: Vec::new() });
         self.last = id;
     }
 

@@ -30,8 +30,8 @@ impl Session {
     }
 
     /// A session that has begun without a tap may be in a transaction. Its next answer will show that.
-    pub fn unknown() -> Session {
-        Session { has_written: true, ..Session::new(Some(status::IN_TRANS | status::AUTOCOMMIT)) }
+    pub fn unknown(prepared: Prepared) -> Session {
+        Session { has_written: true, prepared, ..Session::new(Some(status::IN_TRANS | status::AUTOCOMMIT)) }
     }
 
     fn has(&self, flag: u16) -> bool {

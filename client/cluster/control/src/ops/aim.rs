@@ -101,10 +101,10 @@ pub async fn hit(ctx: &Context, id: Option<&str>) -> Res<Hit> {
         let missed = |why: &str| Fail::new(Code::Invalid, format!("{id} ({text}) has not fired"), why);
         Ok(match fired {
             Some(event) => Ok(Hit { id: id.to_owned(), request: event.fact("request").to_owned() }),
-            None if standing.iter().any(|fault| fault.id == id) => Err(missed(
-                "no such request has come through the proxy",
-            )
-            .next(format!("connect as `{}` says, and prepare statements after the aim", ctx.command("env")))),
+            None if standing.iter().any(|fault| fault.id == id) => {
+                Err(missed("no such request has come through the proxy")
+                    .next(format!("connect as `{}` says", ctx.command("env"))))
+            }
             None => return Err(missed("it was healed before such a request came").next("aim again")),
         })
     };

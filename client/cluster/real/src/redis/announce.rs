@@ -3,7 +3,7 @@
 use super::config::Chosen;
 use crate::keeper::{self, Keeper};
 use crate::network::address;
-use plait_proto::doors::{REPLICA, announced_primary};
+use plait_proto::doors::{REPLICA, announced_primary, are_sentinels_away};
 use std::io;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -47,6 +47,10 @@ async fn carry(keeper: &Keeper, mut client: TcpStream, to: SocketAddr) -> io::Re
     let down = async {
         let mut answer = Vec::with_capacity(READ_BYTES);
         while from_server.read_buf(&mut answer).await? > 0 {
+            if are_sentinels_away(&keeper.place.run()) {
+                return Err(io::ErrorKind::ConnectionAborted.into());
+            }
+
             to_client
                 .write_all(rewritten(keeper, &answer).as_ref().map_or(&answer[..], String::as_bytes))
                 .await?;

@@ -46,6 +46,13 @@ impl Supervisor {
         written.unwrap_or_else(|fail| log(&fail.what));
     }
 
+    /// Lets Sentinels close each connection, or serve again.
+    pub(super) fn send_sentinels_away(&self, are_away: bool) {
+        let file = self.read().place.run().join(doors::SENTINELS_AWAY_FILE);
+        let written = if are_away { home::replace(&file, "") } else { home::remove(&file) };
+        written.unwrap_or_else(|fail| log(&fail.what));
+    }
+
     fn check_no_sweep(&self) -> Res<()> {
         if !self.aims.taps.is_swept() {
             return Ok(());

@@ -20,7 +20,7 @@ use crate::http;
 use crate::ports::{self, Block, local};
 use crate::slot::Slot;
 use crate::task::spawn_local;
-use plait_aim::sql::Begun;
+use plait_aim::sql::{Begun, Overheard};
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use plait_proto::forwarded;
@@ -385,14 +385,22 @@ impl Open {
         let ((mut from_client, mut to_client), (mut from_node, mut to_node)) = (client.split(), node.split());
         let (has_left, node_spoke_last, login) =
             (Cell::new(false), Cell::new(false), RefCell::new(Vec::new()));
+        let overheard = RefCell::new(Overheard::default());
         let between_commands = |bytes: &[u8]| {
             let mut login = login.borrow_mut();
             let missing = LOGIN_BYTES - login.len();
             login.extend(bytes.iter().take(missing));
-            let is_wanted = node_spoke_last.replace(false)
-                && self.service() == plait_aim::Service::Sql
-                && self.is_tapped();
-            if is_wanted { Begun::of(&login, bytes) } else { None }
+            if self.service() != plait_aim::Service::Sql {
+                return None;
+            }
+
+            let mut overheard = overheard.borrow_mut();
+            let is_wanted = node_spoke_last.replace(false) && self.is_tapped();
+            let begun = if is_wanted { Begun::of(&login, bytes, &mut overheard) } else { None };
+            if login.len() < LOGIN_BYTES || !Begun::is_hidden(&login) {
+                overheard.sent(bytes);
+            }
+            begun
         };
 
         // Each direction ends the other one with an error: `Ok` is the command for a tap, and `Err` a real error.
@@ -404,8 +412,9 @@ impl Open {
             to_node.shutdown().await.map_err(Err)
         };
         let down = async {
-            let note = |_: &[u8]| {
+            let note = |bytes: &[u8]| {
                 node_spoke_last.set(true);
+                overheard.borrow_mut().answered(bytes);
                 None
             };
             copy(&mut from_node, &mut to_client, note).await.map_err(Err)?;

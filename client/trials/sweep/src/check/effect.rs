@@ -270,6 +270,14 @@ impl Summing<'_> {
 }
 
 impl Effect {
+    /// The same changes, as if so many of its orders had made them, and all were acknowledged.
+    pub fn as_acknowledged(&self, orders: usize) -> Effect {
+        let mut run = self.source.as_ref().clone();
+        run.setting.orders.truncate(orders);
+        run.setting.acknowledged = orders;
+        Effect::of(run)
+    }
+
     pub fn of(run: Run) -> Effect {
         Effect::summed(&Rc::new(run), &Clocks::default())
     }

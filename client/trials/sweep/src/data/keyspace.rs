@@ -15,7 +15,7 @@ const KEYS_MAX: u64 = 100_000;
 /// The columns that describe an element's key.
 pub(super) const KEY: &str = "(key)";
 pub(super) const FIELD: &str = "(field)";
-pub(super) const EXPIRES: &str = "(expiry)";
+pub(crate) const EXPIRES: &str = "(expiry)";
 
 /// Returns the next cursor, and then each key and its digest.
 const SCAN: &str = "local page = redis.call('SCAN', ARGV[1], 'COUNT', 500)

@@ -25,7 +25,9 @@ impl Open {
     /// Closes the ports until a sweep's outage ends. A client whose connection is accepted would count its attempts from 0 again.
     pub(super) async fn close_for_outage(&self, listeners: Vec<TcpListener>) -> Vec<TcpListener> {
         let addresses: Vec<_> = listeners.into_iter().flat_map(|listener| listener.local_addr()).collect();
+        self.supervisor.send_sentinels_away(self.service() == Service::Cache);
         self.supervisor.aims.taps.until_away(self.service(), false).await;
+        self.supervisor.send_sentinels_away(false);
 
         loop {
             match addresses.iter().copied().map(listen).collect() {
