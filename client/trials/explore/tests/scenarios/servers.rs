@@ -122,8 +122,8 @@ fn only_galera_can_lose_a_write_to_the_cache_or_read_a_stale_row() {
     finding(&on("galera", &lost), "cut");
 }
 
-/// The scenarios of the record whose verdict on `like` differs from the real one.
-fn disagreements(like: &str) -> Vec<String> {
+/// Runs each `nth` scenario of the record, and returns those whose verdict on `like` differs from the real one.
+fn disagreements(like: &str, nth: usize) -> Vec<String> {
     let record = std::fs::read_to_string(repository().join("tests/fixtures/imitations.txt")).unwrap();
     let blocks: Vec<&str> = record.split("# seed ").skip(1).collect();
     assert_eq!(blocks.len(), 400);
@@ -138,17 +138,24 @@ fn disagreements(like: &str) -> Vec<String> {
         };
         (real.replace("retry", "valid") != imitated).then(|| format!("seed {heading}; imitated {imitated}"))
     };
-    blocks.into_iter().filter_map(differs).collect()
+    blocks.into_iter().step_by(nth).filter_map(differs).collect()
 }
 
 #[test]
 fn innodb_gets_the_recorded_verdicts_of_mariadb() {
-    let differing = disagreements("innodb");
+    let differing = disagreements("innodb", 1);
     assert!(differing.len() <= 4, "{differing:#?}");
 }
 
 #[test]
+fn galera_gets_the_recorded_verdict_of_each_fourth_scenario() {
+    let differing = disagreements("galera", 4);
+    assert!(differing.len() <= 1, "{differing:#?}");
+}
+
+#[test]
+#[ignore = "nightly"]
 fn galera_gets_the_recorded_verdicts_of_the_real_one() {
-    let differing = disagreements("galera");
+    let differing = disagreements("galera", 1);
     assert!(differing.len() <= 4, "{differing:#?}");
 }
