@@ -63,7 +63,8 @@ impl Compose {
     }
 
     fn on_app(&self, script: &str) -> Ran {
-        run(&mut self.on("app", script), WAIT_MAX)
+        // The longest script sweeps a server, which gets each kind of fault 32 times.
+        run(&mut self.on("app", script), 3 * WAIT_MAX)
     }
 
     #[track_caller]
