@@ -50,7 +50,13 @@ fn compare(text: &str, faults: &str) -> [u64; 3] {
     let [(usual_runs, usual), (full_runs, full)] = [usual, full].map(|bounds| {
         let outcomes = Outcomes::default();
         let exploration = search(text, &bounds, NO_LIMITS, &outcomes).unwrap();
-        assert!(matches!(exploration.verdict, SearchVerdict::Valid), "{exploration:?}");
+        // A drawn session may fail in each order. The search still makes all runs without a fault.
+        let is_whole = match &exploration.verdict {
+            SearchVerdict::Valid => true,
+            SearchVerdict::Unknown(why) => faults == "none" && why.contains("never succeeds"),
+            SearchVerdict::Invalid(_) => false,
+        };
+        assert!(is_whole, "{exploration:?}");
         (exploration.runs, outcomes.0.into_inner().unwrap())
     });
 
