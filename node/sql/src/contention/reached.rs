@@ -18,6 +18,7 @@ type Name = (String, String);
 /// Each table once, in its strongest mode.
 pub(crate) fn tables_to_lock(
     named: &[(String, LockMode)],
+    if_exists: bool,
     env: &mut Env<'_>,
 ) -> Result<Vec<(Arc<TableInfo>, LockMode)>, Error> {
     let mut tables: BTreeMap<String, (Arc<TableInfo>, LockMode)> = BTreeMap::new();
@@ -30,7 +31,10 @@ pub(crate) fn tables_to_lock(
             continue;
         }
 
-        let table = env.txn.table(env.store, &name)?;
+        let table = match env.txn.table(env.store, &name) {
+            Err(Error::NoTable { .. }) if if_exists => continue,
+            found => found?,
+        };
         let mut reached = Vec::new();
         if table.is_view() {
             reached = view::tables(env.store, &env.vars.client, &table.def);

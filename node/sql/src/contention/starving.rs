@@ -62,6 +62,7 @@ impl Session {
                 let ask = Ask::LockTables {
                     tables: tables.map(|(name, mode)| (name.to_owned(), mode)).collect(),
                     wait: patience(&self.vars),
+                    if_exists: true,
                 };
                 self.vars.restore(&working.before);
                 job.results.truncate(working.results_before);

@@ -44,7 +44,7 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     } else {
         patience(vars)
     };
-    p.end().map(|()| aside(Ask::LockTables { tables, wait }))
+    p.end().map(|()| aside(Ask::LockTables { tables, wait, if_exists: false }))
 }
 
 /// Reads `table [[AS] alias] mode`.

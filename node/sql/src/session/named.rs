@@ -61,6 +61,8 @@ pub(crate) enum Ask {
     LockTables {
         tables: Vec<(String, LockMode)>,
         wait: Duration,
+        /// Passes over a table that is gone. A statement that locks its own tables may no longer need that one.
+        if_exists: bool,
     },
     /// Takes [`READ_LOCK`], and the locks of all tables that exist.
     ReadLock {
@@ -296,14 +298,15 @@ impl Named {
             },
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
-            Ask::LockTables { tables, wait } => {
+            Ask::LockTables { tables, wait, if_exists } => {
                 let is_local = env.ctx.galera;
                 let locked_as = |(table, mode): (Arc<TableInfo>, LockMode)| {
                     let name =
                         if is_local { table_on_node(table.name(), me.slot) } else { table.name().to_owned() };
                     (table.id, name, mode)
                 };
-                let tables: Vec<_> = tables_to_lock(tables, env)?.into_iter().map(locked_as).collect();
+                let tables: Vec<_> =
+                    tables_to_lock(tables, *if_exists, env)?.into_iter().map(locked_as).collect();
 
                 let name = |(_, table, mode): &(_, String, LockMode)| match mode {
                     LockMode::TableRead => lock_of_reader(table, &me),

@@ -284,3 +284,41 @@ fn a_long_statement_that_keeps_losing_locks_its_table() {
     assert_eq!(three.value(3, "SELECT v FROM t WHERE id = 2"), Value::Int(100 + overtaken));
     assert_eq!(three.value(1, "SELECT COUNT(*) FROM runs"), Value::Int(1), "lost attempts leave no rows");
 }
+
+#[test]
+fn a_statement_that_keeps_losing_survives_the_end_of_a_child_table() {
+    for change in ["DROP TABLE child", "RENAME TABLE child TO other"] {
+        for moment in 0..5 {
+            let mut three = Three::new();
+            let rows = (2..2000).map(|id| insert("t", id, 0)).collect();
+            three.cluster.run(&mut three.sessions[0], rows).expect("the keys are free");
+            let child = "CREATE TABLE child (id BIGINT PRIMARY KEY, FOREIGN KEY (id) REFERENCES t (id) ON DELETE CASCADE)";
+            done(&mut three.cluster, &mut three.sessions[0], child);
+
+            let text = "DELETE FROM t WHERE id > 1".to_owned();
+            three.sessions[0].start(Request::Sql { text, multi: false }).expect("nothing is under way");
+            let mut ordered = 0;
+            let reply = loop {
+                match three.cluster.nodes[0].run(&mut three.sessions[0]) {
+                    Progress::Order(op) => {
+                        if ordered < 2 {
+                            three
+                                .run(2, "UPDATE t SET v = v + 1 WHERE id = 2")
+                                .expect("nothing is locked yet");
+                        }
+                        if ordered == moment {
+                            // Once the statement holds its locks, the change waits.
+                            let _ = three.sql(3, change);
+                        }
+                        ordered += 1;
+                        three.sessions[0].resume(Ok(three.cluster.order(op)));
+                    }
+                    Progress::Reply { reply, .. } => break reply,
+                    other => panic!("{other:?}"),
+                }
+            };
+            let reply = reply.unwrap_or_else(|error| panic!("{change} at {moment}: {error}"));
+            assert_eq!(reply.results.iter().map(affected).collect::<Vec<_>>(), [1998]);
+        }
+    }
+}
