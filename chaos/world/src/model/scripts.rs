@@ -130,6 +130,10 @@ fn summary(reply: &Result<plait_sql::Reply, Error>, database: &str) -> Vec<Strin
     lines
 }
 
+fn has_drawn_id(reply: &plait_sql::Reply) -> bool {
+    reply.results.iter().any(|result| matches!(result, StepResult::Done(done) if done.insert_id != 0))
+}
+
 fn draw(id: RequestId, draws: &mut Draws) -> VecDeque<Exchange> {
     // The recorded ids are those of n1.
     let fits = |script: &&str| id.slot == Slot::ALL[0] || !script.contains("AUTO_INCREMENT");
@@ -173,6 +177,8 @@ impl Model for Scripts {
             _ => false,
         };
         match &reply {
+            // The node has run it again with new ids, so the recorded ones no longer hold.
+            Ok(reply) if self.too_old.contains(&id) && has_drawn_id(reply) => exchanges.clear(),
             _ if expected.as_ref().map_or(reply.is_ok(), |lines| *lines == found) => {}
             Err(error) if is_excused(error) => exchanges.clear(),
             _ => return Err(format!("{request:?} gives {found:?}, and not {expected:?}")),
