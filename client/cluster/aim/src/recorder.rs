@@ -155,7 +155,13 @@ impl Recorder {
         let mut record = Record { unread: self.record.unread.clone(), ..Record::default() };
         match order {
             Order::Look => {}
-            Order::Writable => (self.read_only_up_to, self.silent_up_to) = Default::default(),
+            Order::Writable => {
+                // The requests that have waited fail now, and may be retried.
+                if self.silent_up_to != [0; 2] {
+                    self.last_active = Instant::now();
+                }
+                (self.read_only_up_to, self.silent_up_to) = Default::default();
+            }
             Order::Read => record = self.record.clone(),
             Order::Learn(naming) => self.naming = naming,
             Order::Release => {

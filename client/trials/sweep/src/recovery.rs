@@ -163,8 +163,6 @@ impl Runner<'_> {
 
         self.stage.proxy.order(Order::Writable).await?;
         if ran.requests.iter().any(|it| it.failure == Some(Failure::Silent)) {
-            // The requests that have waited fail now, and may be retried.
-            sleep(LOOK_AGAIN).await;
             self.stage.await_quiet(self.baseline.short_wait).await?;
             self.idle().await?;
         }
