@@ -137,6 +137,7 @@ impl Lockers {
             grant = locks::after_undo(grant);
         }
         let own = self.history.enter(connection.txn, id.slot);
+        locks::doubt_restored_row(&mut grant, &own.locks);
         own.locks.extend(grant.locks.iter().filter(|lock| !lock.mode.is_of_table()).cloned());
         own.is_firm |= grant.is_firm;
         if error.is_some_and(|it| it.code().0 == NOT_WAITING) {

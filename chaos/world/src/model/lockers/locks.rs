@@ -216,6 +216,16 @@ fn inserted(id: i64, kind: i64, how: OnDuplicate, answer: &Answer, grant: &mut G
     }
 }
 
+/// An insert of a row that its transaction has deleted may only restore the row's entries, which takes no insert locks.
+pub fn doubt_restored_row(grant: &mut Grant, held: &[Lock]) {
+    let is_insert = |lock: &Lock| lock.mode == LockMode::Insert;
+    let was_deleted = |lock: &Lock| held.contains(&Lock { mode: LockMode::Exclusive, ..lock.clone() });
+
+    if grant.locks.iter().any(|lock| lock.space == ROWS && is_insert(lock) && was_deleted(lock)) {
+        grant.likely.extend(grant.locks.extract_if(.., |lock| is_insert(lock)));
+    }
+}
+
 /// The part of a grant that outlasts the rollback of its statement. New rows take their locks with them.
 pub fn after_undo(mut grant: Grant) -> Grant {
     grant.locks.retain(|lock| lock.mode != LockMode::Insert);
