@@ -127,6 +127,8 @@ pub struct NodeStatus {
     /// True with `sql.replay`: two holders of a lock can both commit.
     #[serde(default)]
     pub replays: bool,
+    /// The variables to which `SET GLOBAL` has given another value than the configured one.
+    pub sql_globals: BTreeMap<String, String>,
     pub cache_classic: bool,
     /// Their numbers, as in `0, 2`.
     pub cache_async_databases: String,

@@ -1,5 +1,7 @@
 //! `plait sql` with a large dump: its progress, and its warning about the memory.
 
+mod whole;
+
 use plait_tests::cluster::Cluster;
 
 #[test]

@@ -6,6 +6,7 @@ mod locks;
 mod requests;
 mod restart;
 mod schema;
+mod small;
 
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::wait;

@@ -13,7 +13,7 @@
 mod cache;
 mod examples;
 mod files;
-mod grpc;
+pub mod grpc;
 mod law;
 mod partition;
 mod sql;

@@ -78,7 +78,10 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-world",
         ],
     ),
-    ("plait-real", &["plait-library", "plait-load", "plait-mount", "plait-proto", "plait-supervisor"]),
+    (
+        "plait-real",
+        &["plait-base", "plait-library", "plait-load", "plait-mount", "plait-proto", "plait-supervisor"],
+    ),
     // It needs `plait-mount` to remove mounts left by dead nodes.
     (
         "plait-control",
@@ -116,6 +119,7 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-cli",
         &[
             "plait-backup",
+            "plait-base",
             "plait-project",
             "plait-console",
             "plait-control",

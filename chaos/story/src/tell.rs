@@ -394,7 +394,7 @@ impl Scene<'_> {
                 "But this cluster reads locally, so a node that is behind can answer with old data."
                     .to_owned(),
             );
-        } else if matches!(self.it.kind, Kind::CutOff | Kind::Frozen) {
+        } else if matches!(self.it.kind, Kind::CutOff | Kind::Frozen) && self.left().len() >= 2 {
             all.push("The other nodes acknowledge new writes only after the absent node's lease has expired, so that node never answers with old data.".to_owned());
         }
         if self.runs_with("cache_classic") {

@@ -20,10 +20,14 @@ pub enum Trouble {
     LongScript,
     OutOfMemory,
     SilentBrick,
+    /// A change of a definition waits for a session's lock, and Galera commits nothing meanwhile.
+    BlockedDefinition,
+    /// The replicas of Redis overflow their output buffers in each full sync.
+    ReplicaOverflow,
 }
 
 /// Each trouble with its word, and with the clause that follows its server's name.
-const TROUBLES: [(Trouble, &str, &str); 10] = [
+const TROUBLES: [(Trouble, &str, &str); 12] = [
     (Trouble::None, "none", ""),
     (Trouble::Inconsistent, "inconsistent", "became Inconsistent"),
     (Trouble::FlowControl, "flow-control", "was held by flow control"),
@@ -34,6 +38,16 @@ const TROUBLES: [(Trouble, &str, &str); 10] = [
     (Trouble::LongScript, "long-script", "was busy with a long script"),
     (Trouble::OutOfMemory, "out-of-memory", "reached maxmemory"),
     (Trouble::SilentBrick, "silent-brick", "waited for a silent brick"),
+    (
+        Trouble::BlockedDefinition,
+        "blocked-definition",
+        "held all writes behind a change of a definition that waited for locked tables",
+    ),
+    (
+        Trouble::ReplicaOverflow,
+        "replica-overflow",
+        "kept dropping its replicas at its client-output-buffer-limit",
+    ),
 ];
 
 impl Trouble {
@@ -90,7 +104,9 @@ pub(crate) fn add(all: &mut Vec<Incident>, events: &[Event]) {
             if trouble.is_effect() {
                 other.from_us <= now && other.to_us.is_none_or(|end| now < end + EFFECT_US)
             } else {
-                other.word == trouble.word() && other.stands_at(now)
+                let is_cause =
+                    trouble == Trouble::FlowControl && other.word == Trouble::BlockedDefinition.word();
+                (other.word == trouble.word() || is_cause) && other.stands_at(now)
             }
         };
         if all.iter().any(explains) {

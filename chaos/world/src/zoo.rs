@@ -174,6 +174,7 @@ impl Bug {
                 | files::Bug::PackRemovedBeforeSync,
             ) => &["packs"],
             Bug::Files(files::Bug::SentAgainBlindly) => &["window"],
+            Bug::Files(files::Bug::FetchNotRepeated) => &["stall"],
             Bug::Files(files::Bug::SleepCountsAsSilence | files::Bug::ProofEndsNewerLocks) => &["silence"],
             Bug::Files(files::Bug::BackupUnpinsContents) => &["backup"],
             Bug::Files(
@@ -244,6 +245,7 @@ impl Bug {
             Bug::Files(files::Bug::BackupUnpinsContents) => "backups",
             Bug::Files(
                 files::Bug::OwnerWithoutNode
+                | files::Bug::FetchNotRepeated
                 | files::Bug::LockWaiterForgotten
                 | files::Bug::InterruptIgnored
                 | files::Bug::LockCycleUnseen
@@ -296,6 +298,7 @@ impl Bug {
                 | store::Bug::SavepointKeepsRewrite
                 | store::Bug::AlterForgetsValues
                 | store::Bug::MemoryWaitKeepsWrites
+                | store::Bug::SmallWriteRefused
                 | store::Bug::WaiterTakenForVictim
                 | store::Bug::GetLockDoesNotWait
                 | store::Bug::TableWaiterForgotten
@@ -396,6 +399,7 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         | S::SnapshotMovesPastScan
         | S::SavepointKeepsRewrite
         | S::MemoryWaitKeepsWrites
+        | S::SmallWriteRefused
         | S::WaiterTakenForVictim
         | S::GetLockDoesNotWait
         | S::TableWaiterForgotten

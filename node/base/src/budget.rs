@@ -7,6 +7,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 /// Memory of the program itself: the stacks of the threads and of Lua, the mount's buffer, and the allocator's own needs.
 const PROGRAM_BYTES: u64 = 64 << 20;
@@ -37,6 +38,10 @@ const EXHAUSTED_BYTES_MIN: u64 = 96 << 20;
 const GAPS_PERCENT: u64 = 5;
 /// A request is modest, and is never refused, if it holds at most one such part of the budget.
 const MODEST_PARTS: u64 = 2048;
+/// A request is small, and waits for a passing shortage, if it needs at most one such part of the budget.
+const SMALL_PARTS: u64 = 16;
+/// A small request waits this long for the writes that are under way, even if no checkpoint runs.
+pub const SHORTAGE_PATIENCE: Duration = Duration::from_secs(1);
 
 /// A measurement of the process, in bytes.
 #[derive(Debug, Default, Clone, Copy)]
@@ -169,6 +174,11 @@ impl Budget {
     #[inline]
     pub fn is_freeing(&self) -> bool {
         self.0.as_ref().is_some_and(|account| account.is_freeing.load(Relaxed))
+    }
+
+    /// Returns whether a request that was not admitted with so many bytes should try again, after it has `waited`.
+    pub fn is_worth_waiting(&self, bytes: u64, waited: Duration) -> bool {
+        bytes <= self.part(SMALL_PARTS) && (waited < SHORTAGE_PATIENCE || self.is_freeing())
     }
 
     /// One of so many equal parts of the cluster's lowest budget. Limits on what enters the log are such parts.

@@ -25,6 +25,7 @@ pub mod reach;
 pub mod risk;
 pub mod room;
 pub mod shape;
+pub mod system_tables;
 pub mod time;
 pub mod zoo;
 

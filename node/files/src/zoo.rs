@@ -31,6 +31,8 @@ plait_base::planted_bugs! {
     MergeOverwrites,
     /// Pieces of a chunk are sent again after a fixed time, although they may still be on their way.
     SentAgainBlindly,
+    /// A lost request for a chunk is not sent again while its peer sends other chunks.
+    FetchNotRepeated,
     /// A leader counts the time for which it slept as the silence of the other nodes.
     SleepCountsAsSilence,
     /// A write is reported as applied while the kernel still has the old size of the open file.

@@ -357,7 +357,6 @@ impl Drive {
                 self.moving.remove(&session.0);
                 Input::Closed { session }
             }
-            Asked::Interrupt { session } => Input::Interrupt { session },
             Asked::CacheOpened { client, input, to } => {
                 self.cache_clients.insert(client.0, to);
                 Input::Cache { client, input }
@@ -387,6 +386,9 @@ impl Drive {
                 }
             }
             Output::Hangup { session } => self.routes.hang_up(session),
+            Output::Kill { connection } => {
+                self.parts.doors.sql_places.get().inspect(|places| places.end(connection));
+            }
             Output::Cache(sent) => {
                 let (client, bytes_max) = (sent.client, self.unread_bytes_max);
                 if sent.then == Then::Close(End::Moved) && self.cache_clients.contains_key(&client) {

@@ -10,6 +10,7 @@ mod brake;
 pub mod cache;
 pub mod client;
 pub mod files;
+mod grpc_health;
 mod health;
 pub mod http;
 pub mod login;
@@ -59,18 +60,16 @@ pub fn serve<N: Net>(name: &str, shared: &Shared, door: Door<N>, tasks: &mut Joi
     }
 }
 
-/// Returns whether a request may hold so many bytes. While a checkpoint holds memory, it waits for a limited time.
+/// Returns whether a request may hold so many bytes. It waits for a passing shortage, for a limited time.
 async fn admits_soon(budget: &plait_base::Budget, bytes: u64) -> bool {
     const CHECK_EVERY: std::time::Duration = std::time::Duration::from_millis(20);
     const CHECKS_MAX: u32 = 2500;
-    /// A request above one such part of the budget is too large for the log, so waiting would not help.
-    const AWAITED_PARTS: u64 = 16;
 
-    for _ in 0..CHECKS_MAX {
+    for checks in 0..CHECKS_MAX {
         if budget.admits(bytes) {
             return true;
         }
-        if !budget.is_freeing() || bytes > budget.part(AWAITED_PARTS) {
+        if !budget.is_worth_waiting(bytes, CHECK_EVERY * checks) {
             break;
         }
         tokio::time::sleep(CHECK_EVERY).await;

@@ -30,10 +30,6 @@ pub enum Asked {
     Closed {
         session: SessionId,
     },
-    /// Ends the statement that is running. The session stays open.
-    Interrupt {
-        session: SessionId,
-    },
     /// A client of the cache has connected. Its answers go to `to`.
     CacheOpened {
         client: SessionId,
@@ -187,6 +183,8 @@ pub struct Doors {
     pub control: mpsc::Sender<Control>,
     pub slow: Arc<crate::slow::SlowStatements>,
     pub traffic: Arc<crate::edge::mysql::traffic::Traffic>,
+    /// The connections of MySQL clients, once their door is open.
+    pub sql_places: Arc<std::sync::OnceLock<Arc<crate::edge::places::Places>>>,
     pub budget: plait_base::Budget,
     draining: watch::Sender<bool>,
     leader: watch::Sender<Option<Slot>>,
@@ -282,6 +280,7 @@ pub fn doors(inbox_max: usize) -> (Doors, mpsc::Receiver<Control>, mpsc::Receive
         control,
         slow: Arc::default(),
         traffic: Arc::default(),
+        sql_places: Arc::default(),
         budget: Default::default(),
         draining: watch::Sender::new(false),
         leader: watch::Sender::new(None),

@@ -119,6 +119,10 @@ pub enum Output {
     Hangup {
         session: SessionId,
     },
+    /// A KILL has named this connection of a MySQL client. The caller closes it at once, without a reply.
+    Kill {
+        connection: u32,
+    },
     /// Bytes for a client of the cache.
     Cache(plait_cache::Sent),
     /// Acknowledged cache writes were undone. The caller saves the list so that people can inspect it.
@@ -508,6 +512,8 @@ pub struct Status {
     pub loses_updates: bool,
     /// True if transactions are replayed, so that two holders of a lock can both commit.
     pub replays: bool,
+    /// The values of `SET GLOBAL`.
+    pub globals: plait_sql::Globals,
     /// End of this node's lease, on its own clock; `None` if it has no usable lease.
     pub lease_until: Option<Mono>,
     pub sessions: usize,

@@ -145,7 +145,9 @@ impl Sessions {
         let mut counts = self.ended;
         self.clients.values().for_each(|client| counts.add(client.session.counts()));
         let processes = self.clients.values().filter_map(|client| client.process(now)).collect();
-        Others { processes, counts, traffic: self.traffic }
+        let prepared_statements =
+            self.clients.values().map(|client| client.session.prepared_statements()).sum();
+        Others { processes, counts, traffic: self.traffic, prepared_statements }
     }
 
     fn close(&mut self, id: SessionId) {
@@ -396,6 +398,7 @@ impl Replica {
         self.sessions.open =
             self.sessions.open + usize::from(client.session.in_transaction()) - usize::from(had);
         let replays = std::mem::take(&mut client.session.replays);
+        client.session.take_kills().into_iter().for_each(|kill| self.kill(kill));
         if let Ok(Progress::Wait(until)) = ran {
             client.doing = Doing::Waiting(until);
             self.sessions.awaiting_lease.extend(client.session.awaits_lease().then_some(id));

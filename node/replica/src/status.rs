@@ -109,6 +109,7 @@ impl Replica {
             versions: [self.versions(), self.config.versions],
             is_agreeing: self.agreement.is_open,
             galera_compat: self.config.galera_compat,
+            globals: self.local.globals().clone(),
             replays: self.config.replay && !self.config.galera_compat,
             loses_updates: self.config.galera_compat || !self.config.snapshot_isolation,
             cache_classic: self.config.cache == crate::CacheMode::Classic,

@@ -287,7 +287,7 @@ impl Table {
                     node.take(self.now, Input::Contents(answer));
                 }
             }
-            Output::Hangup { .. } | Output::Cache(_) | Output::CacheLoss(_) => {}
+            Output::Hangup { .. } | Output::Kill { .. } | Output::Cache(_) | Output::CacheLoss(_) => {}
             Output::Invalidate(stale) => self.stale.push(stale),
             Output::Stop(stop) => panic!("{slot} stopped: {stop:?}"),
         }

@@ -110,6 +110,8 @@ pub struct Others {
     /// The statements of these sessions, and of those that have ended.
     pub counts: Counts,
     pub traffic: Traffic,
+    /// The prepared statements that these sessions have not closed.
+    pub prepared_statements: usize,
 }
 
 impl Process {
@@ -141,6 +143,11 @@ impl Process {
 impl Session {
     pub fn counts(&self) -> &Counts {
         &self.vars.counts
+    }
+
+    /// Number of its prepared statements that are not closed.
+    pub fn prepared_statements(&self) -> usize {
+        self.vars.prepared_statements.count()
     }
 
     /// The session as others see it; `None` if it has no MySQL client. `state` is `None` between requests.

@@ -5,22 +5,27 @@
 
 use crate::contention::table_locks;
 use crate::ddl::actions;
-use crate::parse::command::{self, Command};
+use crate::parse::command::{self, Command, EventStatement};
 use crate::parse::cursor::unsupported;
 use crate::parse::rows;
 use crate::parse::show::{OfNode, Subject, Upkeep};
 use crate::parse::text::Tokens;
+use crate::program::Interpreter;
 use crate::risks::watch;
+use crate::script::{Control, done};
 use crate::session::Context;
 use crate::session::action::{Action, Drops, Work};
+use crate::session::kill;
 use crate::session::named::{READ_LOCK, has_read_lock};
 use crate::session::settings;
 use crate::session::vars::Vars;
+use crate::show::information_schema;
 use crate::show::{self, Show};
 use crate::statement::compiled::Parsed;
 use crate::statement::{self, prepared};
 use crate::users::access::may_define;
 use crate::users::rights::Privilege;
+use plait_base::system_tables;
 use plait_store::Error;
 
 /// A statement that is being planned.
@@ -45,6 +50,12 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["LOCK", "TABLE"], |it, _| settings::lock_tables(&mut it.tokens, it.vars)),
     (&["UNLOCK", "TABLES"], |it, _| Ok(settings::unlock_tables(it.vars))),
     (&["UNLOCK", "TABLE"], |it, _| Ok(settings::unlock_tables(it.vars))),
+    (&["BEGIN", "NOT", "ATOMIC"], compound),
+    (&["CASE"], compound),
+    (&["IF"], compound),
+    (&["LOOP"], compound),
+    (&["REPEAT"], compound),
+    (&["WHILE"], compound),
     (&["SHUTDOWN"], |_, _| {
         let message = "Access denied: a node is stopped by its supervisor, 'plait stop', not by a client";
         Err(Error::Sql { code: 1227, state: "42000", message: message.to_owned() })
@@ -59,7 +70,6 @@ static FIRST_WORDS: &[(&[&str], Plan)] = &[
     (&["HANDLER"], not_supported),
     (&["HELP"], not_supported),
     (&["INSTALL"], not_supported),
-    (&["KILL"], not_supported),
     (&["LOAD", "DATA"], |_, _| unsupported("LOAD DATA in a prepared statement or a procedure")),
     (&["LOAD"], not_supported),
     (&["LOCK", "INSTANCE"], not_supported),
@@ -98,6 +108,55 @@ pub(crate) fn check(tokens: Tokens) -> Result<(), Error> {
         return Ok(());
     }
     command::parse(tokens).map(drop)
+}
+
+/// Returns whether a statement rebuilds the system tables of another server. It then leaves only a warning.
+pub(crate) fn passes_over(tokens: &Tokens, vars: &mut Vars) -> bool {
+    let may_name_mysql = vars.is_in_mysql() || tokens.is(1, "DATABASE") || tokens.is(1, "SCHEMA");
+    if !may_name_mysql
+        || !information_schema::is_mysql(vars, "mysql")
+        || !system_tables::is_passed_over(tokens.text().as_bytes(), vars.is_in_mysql())
+    {
+        return false;
+    }
+
+    // A dump has hundreds of them, and turns notes off.
+    vars.state.warnings.clear();
+    if std::mem::replace(&mut vars.has_passed_over, true) {
+        vars.note(1235, system_tables::WARNING.into());
+    } else {
+        vars.warn(1235, system_tables::WARNING.into());
+    }
+    true
+}
+
+/// Plans MariaDB's compound statement outside a stored program. It runs like a procedure without a name.
+fn compound(it: &mut Planning<'_>, _: &[&str]) -> Actions {
+    let interpreter = Interpreter::of_compound(it.tokens.text(), it.vars)?;
+    it.vars.state.warnings.clear();
+    Ok(vec![Action::Script(Control::Call(Box::new(interpreter)))])
+}
+
+/// Plans a statement about an event. Plait has none, but a seed file that makes one must load.
+fn event(statement: EventStatement, vars: &mut Vars) -> Result<Action, Error> {
+    let EventStatement { name, creates, if_exists } = statement;
+    let database = vars.database_or_selected(name.database.as_deref())?.to_owned();
+    vars.may(Privilege::EVENT, &database, None)?;
+
+    let (name, unknown) = (&name.name, format!("Unknown event '{}'", name.name));
+    if creates {
+        vars.warn(
+            1235,
+            format!(
+                "the event {database}.{name} is passed over and never runs: Plait has no scheduled events"
+            ),
+        );
+    } else if if_exists {
+        vars.note(1305, unknown);
+    } else {
+        return Err(crate::ddl::refuse(1539, "HY000", unknown));
+    }
+    Ok(Action::Commit)
 }
 
 fn not_supported(_: &mut Planning<'_>, words: &[&str]) -> Actions {
@@ -163,6 +222,8 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
                 Action::AfterCommit(Box::new(Action::Aside(run)))
             }
         }
+        Command::Event(statement) => event(statement, vars)?,
+        Command::Kill { target, is_query } => kill::ask(&target, is_query, vars, ctx).map(|()| done())?,
         Command::Flush { locks: true } => table_locks::read_lock(vars)?,
         Command::Flush { locks: false } => Action::Commit,
         Command::Set(list) => return settings::set(&list, vars, ctx),

@@ -50,11 +50,13 @@ pub use plait_store::{
     IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
 };
 pub use request::{
-    Change, Client, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request, Rest, Step, Texts,
+    Change, Client, ClientProgram, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request,
+    Rest, Step, Texts,
 };
 pub use risks::Risks;
 pub use session::draws::{DrawLog, Drawn};
 pub use session::globals::{CONFIGURED_GLOBALS, Globals};
+pub use session::kill::Kill;
 pub use session::named::READ_LOCK;
 pub use session::sending::PIECE_BYTES;
 pub use session::{Context, Progress, RETRIES_MAX, Session};

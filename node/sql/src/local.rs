@@ -99,6 +99,11 @@ impl Local {
         (self.ids, self.globals) = (copy.ids, copy.globals);
     }
 
+    /// The values of `SET GLOBAL`.
+    pub fn globals(&self) -> &Globals {
+        &self.globals
+    }
+
     pub fn slot(&self) -> Slot {
         self.ids.slot()
     }

@@ -5,6 +5,7 @@
 //! statement comes next. A procedure that a client calls hands its statements to the session, so each is a statement like
 //! the client's own. A trigger or a function runs them inside the statement that has invoked it ([`Nested`]).
 
+mod conditions;
 mod interpreter;
 mod nested;
 
@@ -41,6 +42,8 @@ pub struct Program {
     pub params: Vec<Direction>,
     /// All variables. Parameters come first. A trigger begins with the old row and the new one.
     pub locals: Vec<Column>,
+    /// So many of the first variables are the columns of a trigger's rows.
+    pub row_values: usize,
     /// The variable that RETURN sets, if this is a function.
     pub result: Option<usize>,
     pub cursors: usize,
@@ -98,8 +101,8 @@ pub struct Handler {
     pub exits: bool,
 }
 
-/// What a handler is for. A later variant yields to an earlier one.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+/// What a handler is for.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Condition {
     Code(u16),
     State(String),
@@ -185,6 +188,7 @@ impl Program {
             mode: SqlMode::parse(&trigger.sql_mode)?,
             collation: literals,
             locals: [&table.columns[..], &table.columns].concat(),
+            row_values: 2 * table.columns.len(),
             ..Program::default()
         };
         let mut visible = Visible::default();

@@ -49,7 +49,7 @@ pub enum Request {
     /// request is sent after a login and for MySQL's COM_RESET_CONNECTION. It is optional.
     Attach(Box<Client>),
     /// Looks up the stored account as which `user` logs in from an address. The result has one row, or none: the account's
-    /// host, 1 if it is locked, 1 if it has the privilege SUPER, and the hashes of its password (see the protocol).
+    /// host, 1 if it is locked, the hashes of its password (see the protocol), and 1 if it needs TLS.
     Account {
         user: String,
         address: String,
@@ -99,6 +99,29 @@ pub struct Prepared {
 /// The table name of the result that holds the OUT parameters of a prepared CALL.
 pub const OUT_PARAMETERS: &str = "@parameters";
 
+/// What a client says that it is, as far as that matters for the database `mysql`.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum ClientProgram {
+    #[default]
+    Other,
+    /// It finds no tables there. Their dump would replace the accounts of the server that loads it.
+    Dump,
+    /// It does not find that database either, because with `--add-drop-database` its dump would drop it.
+    MariaDbDump,
+}
+
+impl ClientProgram {
+    /// Reads the attributes of a connection.
+    pub fn of(attributes: &[(String, String)]) -> ClientProgram {
+        let has = |name: &str, part: &str| attributes.iter().any(|it| it.0 == name && it.1.contains(part));
+        match (has("program_name", "dump"), has("_client_name", "mariadb")) {
+            (false, _) => ClientProgram::Other,
+            (true, false) => ClientProgram::Dump,
+            (true, true) => ClientProgram::MariaDbDump,
+        }
+    }
+}
+
 /// The client to which a session belongs.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Client {
@@ -112,6 +135,7 @@ pub struct Client {
     pub configured_hashes: BTreeMap<String, [u8; 20]>,
     /// Address of the client.
     pub host: String,
+    pub program: ClientProgram,
     /// The selected database; `None` if there is none. An unknown name is refused with error 1049.
     pub database: Option<String>,
     /// True if the session keeps its selected database instead, as after COM_RESET_CONNECTION.

@@ -74,7 +74,9 @@ enum What {
 
 impl Script {
     /// Creates a script. If `multi` is true, `sql` may contain several statements.
-    pub fn new(sql: String, multi: bool) -> Script {
+    pub fn new(mut sql: String, multi: bool) -> Script {
+        // Programs in C, such as mysqlslap, send the zero that ends their text.
+        sql.truncate(sql.strip_suffix('\0').unwrap_or(&sql).len());
         Script {
             sql,
             file_bytes: 0,
@@ -146,7 +148,8 @@ impl Script {
                 Ok(Some(actions)) => self.actions = actions.into(),
                 Ok(None) => return None,
                 Err(Error::Syntax { why }) => {
-                    return Some(Err(Error::Syntax { why: why + &special_space(&self.sql) }));
+                    let hints = special_space(&self.sql) + &near(&self.sql, &why).unwrap_or_default();
+                    return Some(Err(Error::Syntax { why: why + &hints }));
                 }
                 Err(error) => return Some(Err(error)),
             }
@@ -257,7 +260,7 @@ impl Script {
             return execute(&prepared, params, "mysqld_stmt_execute", vars, ctx).map(Some);
         }
         if self.rest.is_none() {
-            let runs = matches!(self.what, What::Run);
+            let runs = matches!(self.what, What::Run) && !vars.is_in_mysql();
             if let Some(action) = if runs { self.known(vars, local, ctx)? } else { None } {
                 vars.counts.count_text(&self.sql);
                 self.rest = Some(VecDeque::new());
@@ -281,6 +284,7 @@ impl Script {
             _ => vars.counts.count(|word| tokens.is(0, word)),
         }
         match self.what {
+            What::Run if dispatch::passes_over(&tokens, vars) => Ok(Some(vec![done()])),
             What::Run if tokens.begins(&["LOAD", "DATA"]) => {
                 if self.rest.as_ref().is_some_and(|rest| !rest.is_empty()) {
                     return Err(Error::Unsupported {
@@ -353,6 +357,20 @@ pub(crate) fn panicked(panic: &(dyn std::any::Any + Send)) -> Error {
 /// The answer of a statement that has nothing to report.
 pub(crate) fn done() -> Action {
     Action::Answer(StepResult::Done(Done::default()))
+}
+
+/// The text at the place that a syntax error names, in the words that drivers expect.
+fn near(sql: &str, why: &str) -> Option<String> {
+    const CHARS_MAX: usize = 80;
+
+    let (line, column) = why.rsplit_once("at Line: ")?.1.split_once(", Column: ")?;
+    let (line, column) = (line.parse::<usize>().ok()?, column.parse::<usize>().ok()?);
+    let rest = sql.lines().nth(line.checked_sub(1)?)?.chars().skip(column.checked_sub(1)?);
+    let text: String = rest.take(CHARS_MAX).collect();
+
+    let has_secret = plait_base::shape::without_secrets(sql) != sql;
+    (!has_secret)
+        .then(|| format!("; check the manual for the right syntax to use near '{text}' at line {line}"))
 }
 
 /// A hint for a syntax error, if the text has a space outside of quotes that SQL takes for a letter.

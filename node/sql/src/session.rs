@@ -16,6 +16,7 @@ pub(crate) mod draws;
 pub(crate) mod env;
 pub(crate) mod globals;
 mod job;
+pub(crate) mod kill;
 mod known;
 mod lease;
 pub(crate) mod memory;
@@ -695,4 +696,5 @@ fn interrupted() -> Error {
 /// Returns whether the client's connection must be closed after this error.
 pub(crate) fn hangs_up(error: &Error) -> bool {
     matches!(error, Error::Unknown { .. } | Error::Internal { .. } | Error::LockLost { .. })
+        || matches!(error, Error::Sql { code: kill::KILLED, state: "70100", .. })
 }

@@ -232,6 +232,15 @@ impl<'a> Catalogue<'a> {
             database::all(self.store, self.vars),
             self.vars.may_everywhere(Privilege::SHOW_DATABASES).is_ok(),
         );
+        // MySQL's mysqldump dumps no database until it has seen this one.
+        if information_schema::is_mysql(self.vars, "mysql")
+            && self.vars.client.program != crate::ClientProgram::MariaDbDump
+        {
+            all.extend(
+                database::collation(self.store, self.vars, "mysql").map(|it| ("mysql".to_owned(), it)),
+            );
+            all.sort_by(|a, b| a.0.cmp(&b.0));
+        }
         all.retain(|(name, _)| lists_all || self.vars.sees(name, None));
         all
     }

@@ -99,6 +99,13 @@ pub fn convert(
     checks.reads(datum.bytes());
     let mut warn = |code, message| checks.warn("Warning", code, message);
 
+    if checks.notes_rounding
+        && let (Datum::Dec(exact), ColumnType::Decimal { scale, .. }) = (&datum, column.kind)
+        && exact.sub(exact.round(scale)).is_some_and(|rest| !rest.is_zero())
+    {
+        checks.warn("Note", 1265, format!("Data truncated for column '{}' at row {number}", column.name));
+    }
+
     if checks.zone.is_utc() || from.is_timestamp() == column.kind.is_timestamp() {
         return assign(column, datum, checks.mode, number, &mut warn);
     }

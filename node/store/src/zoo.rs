@@ -93,6 +93,8 @@ plait_base::planted_bugs! {
     AlterForgetsValues,
     /// A statement that waits for memory keeps its writes, and then runs again.
     MemoryWaitKeepsWrites,
+    /// A small write does not wait for a passing shortage of memory.
+    SmallWriteRefused,
     /// A transaction stays open with the writes of a statement whose answer was replaced by an error.
     ExpiredStatementStays,
     /// A statement that fails after its implicit commit tells the client to run the transaction again.

@@ -18,7 +18,7 @@ fn each_incident_of_an_operator_is_diagnosed() {
     a_long_write_set_is_named_as_the_cause(&cluster);
 }
 
-fn explained(cluster: &Cluster, text: &str) -> String {
+pub(super) fn explained(cluster: &Cluster, text: &str) -> String {
     wait::until(&format!("`explain` tells: {text}"), WAIT_MAX, || {
         let told =
             cluster.plait(&["explain", "-n", "20"]).ok().out.split_whitespace().collect::<Vec<_>>().join(" ");

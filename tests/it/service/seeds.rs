@@ -162,3 +162,39 @@ fn no_port_of_the_cluster_answers_while_it_is_filled() {
     assert_ne!(start.end(WAIT_MAX).code, Some(0));
     assert!(!cluster.dir().exists());
 }
+
+/// Statements of real projects' init files that tune a server, and for each the words of its warning.
+const PASSED_OVER: [(&str, &str); 6] = [
+    ("SET GLOBAL max_connections = 500", "host.sql_connections_max"),
+    ("SET GLOBAL max_allowed_packet = 1073741824", "host.sql_packet_bytes_max"),
+    ("SET GLOBAL event_scheduler = ON", "event_scheduler has no effect"),
+    (
+        "DROP EVENT IF EXISTS e; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DELETE FROM t",
+        "shop.e is passed over",
+    ),
+    (
+        "CREATE USER ann IDENTIFIED VIA mysql_native_password USING PASSWORD('a') WITH MAX_USER_CONNECTIONS 3",
+        "limits",
+    ),
+    (
+        "USE mysql; TRUNCATE TABLE time_zone; INSERT INTO time_zone (Use_leap_seconds) VALUES ('N'); USE shop",
+        "time zones",
+    ),
+];
+
+#[test]
+fn what_a_seed_only_tunes_is_passed_over_and_named() {
+    let tuning = PASSED_OVER.map(|(statements, _)| statements).join(";\n");
+    let rows = "DELIMITER //\nIF 1 THEN INSERT INTO t VALUES (1); INSERT INTO t VALUES (2); END IF //";
+    let cluster =
+        with_seed("service-tuning", &format!("CREATE TABLE t (id INT PRIMARY KEY);\n{tuning};\n{rows}"));
+
+    let started = cluster
+        .shell("plait up --init-dir seed --set sql.mode=0 && plait sql -e 'SELECT SUM(id) FROM t'")
+        .ok();
+    assert!(started.out.ends_with("3\n"), "{started}");
+    for (statements, words) in PASSED_OVER {
+        assert!(started.err.contains(words), "{statements}: {started}");
+    }
+    cluster.down();
+}

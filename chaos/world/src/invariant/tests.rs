@@ -6,6 +6,7 @@ use plait_replica::{Counters, Reads, State};
 
 fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
     let status = Status {
+        globals: Default::default(),
         member: None,
         epoch: BootEpoch(1),
         state: State::Synced,

@@ -113,7 +113,7 @@ fn add_shortages(plan: &mut Plan) {
 
     for _ in 0..SHORTAGES {
         let at_ms = draws.between(2500, 25_000);
-        let until_ms = at_ms + draws.between(200, 1500);
+        let until_ms = at_ms + draws.between(200, 2500);
         let is_of_disks = draws.chance(300);
         // Just below the line, large requests are refused. Above it sessions are ended, and then all growth is refused.
         let used_bytes = *draws.pick(&[line_bytes - 2000, line_bytes, line_bytes + 2000, budget_bytes]);

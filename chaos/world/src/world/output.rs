@@ -66,6 +66,7 @@ impl World {
                 self.replied(slot, ticket, reply);
             }
             Output::Hangup { session } => self.hung_up(slot, session),
+            Output::Kill { .. } => unreachable!("only a client of MySQL's protocol has a number for KILL"),
             // A person may ask the cache for messages that answer no request.
             Output::Cache(_) if self.hand.is_some() => {}
             Output::Cache(sent) => {

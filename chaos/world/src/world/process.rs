@@ -26,6 +26,9 @@ pub(super) enum Death {
     Power { tear: bool },
 }
 
+/// The rows that a simulated node's statements may hold. Its memory is not measured, so no budget limits an answer.
+const HELD_BYTES_MAX: u64 = 256 << 20;
+
 impl World {
     /// Creates empty nodes that know their cluster, and starts them.
     pub(super) fn genesis(&mut self) {
@@ -75,7 +78,11 @@ impl World {
             },
             cache: plait_replica::CacheMode::Checked,
             tally: self.plan.loads.iter().any(|load| load.kind == "tally"),
-            limits: Limits { budget: self.budget(slot), ..self.limits.clone() },
+            limits: Limits {
+                budget: self.budget(slot),
+                held_bytes_max: HELD_BYTES_MAX,
+                ..self.limits.clone()
+            },
         };
         config.limits.row_queues &= self.plan.limits.row_queues != Some(false);
         self.hand.iter().for_each(|hand| hand.settings.change(&mut config));

@@ -143,8 +143,7 @@ fn counts(counts: &Value) -> String {
 }
 
 fn left_out(sentences: &[String]) -> String {
-    let head =
-        "A restore brings back all rows, but not these definitions. Correct them, or drop them:\n".to_owned();
+    let head = "A restore brings back all rows and keys, but it leaves this out:\n".to_owned();
     let lines = sentences.iter().map(|sentence| format!("  {sentence}\n"));
     (!sentences.is_empty()).then_some(head).into_iter().chain(lines).collect()
 }

@@ -8,6 +8,7 @@ use plait_control::fail::{Fail, Res};
 use plait_control::ops::up::{self, Up};
 use plait_control::ports::Block;
 use plait_control::slot::Slot;
+use plait_control::text::quoted;
 use seed::Seed;
 
 mod foreground;
@@ -125,8 +126,11 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
         });
         text.push_str(&format!("  data    {}\n", ctx.place.dir().display()));
         text.push_str(&format!(
-            "  client  mariadb -h {host} -P {} -u {user} -p{password} {database}\n",
-            block.door()
+            "  client  mariadb -h {host} -P {} -u {} {} {}\n",
+            block.door(),
+            quoted(user.as_ref()),
+            quoted(&format!("-p{password}")),
+            quoted(database.as_ref())
         ));
         if !up.view.faults.is_empty() {
             text.push_str(&format!(

@@ -36,8 +36,8 @@ pub enum Comparison {
     Equal(String),
     /// They are not equal now, for this reason, and may become so.
     Open(String),
-    /// They differ, and stay so until somebody acts.
-    Differ(Finding),
+    /// They differ, and stay so until somebody acts. With the node whose copy is the odd one, if the provider names it.
+    Differ(Finding, Option<Slot>),
 }
 
 /// The part of the interface that all services have.

@@ -5,6 +5,7 @@ pub(crate) mod config;
 mod joining;
 pub(crate) mod position;
 mod watch;
+mod zones;
 
 use crate::keeper::{self, Keeper, text_of};
 use crate::{choice, network, tools};
@@ -108,14 +109,16 @@ fn configured(keeper: &Keeper, program: &Path) -> Res<Command> {
     command.arg(format!("--defaults-file={}", keeper.dir.join("my.cnf").display()));
 
     let zone = keeper.settings.get("sql.time_zone").filter(|zone| !zone.starts_with(['+', '-']));
-    command.envs(zone.map(|name| ("TZ", name)));
+    if let Some(name) = zone {
+        command.env("TZ", zones::variable(&name, &keeper.dir)?);
+    }
     Ok(command)
 }
 
 async fn install(keeper: &Keeper, program: &Path, secret: &str) -> Res<()> {
     let [new, data, script] = ["new", "data", "tmp/keeper.sql"].map(|name| keeper.dir.join(name));
     home::remove_tree(&new)?;
-    home::write(&script, &config::keepers_account(secret))?;
+    home::write(&script, &(zones::statements() + &config::keepers_account(secret)))?;
     let mut command = configured(keeper, &tools::find("mariadb-install-db")?)?;
     command.env("MYSQLD_BOOTSTRAP", program);
     command.args([format!("--datadir={}", new.display()), format!("--extra-file={}", script.display())]);

@@ -24,6 +24,13 @@ pub(crate) const BRICK_ENDED: &str = "brick_ended";
 /// A replica of Redis that has had no link for longer does not get one by itself, in seconds.
 const UNLINKED_S_MAX: u64 = 60;
 
+/// The fact of Galera with a change of a definition that waits for another session's lock.
+pub(crate) const BLOCKED_DEFINITION: &str = "blocked_definition";
+/// The fact of a primary of Redis whose replicas keep overflowing their output buffers.
+pub(crate) const DROPS_REPLICAS: &str = "drops_replicas";
+/// The facts of Galera with which new sessions begin.
+pub const DEFAULTS: [&str; 4] = ["sql_mode", "time_zone", "transaction_isolation", "tx_isolation"];
+
 /// The path at which the keeper of GlusterFS tries a write.
 pub(crate) const TRY_WRITE: &str = "/writez";
 
@@ -62,6 +69,15 @@ impl Health {
     /// True if Galera has put this server out, because it could not apply what the others did.
     pub fn is_inconsistent(&self) -> bool {
         self.fact("wsrep_local_state_comment") == "Inconsistent"
+    }
+
+    /// The beginning of a change of a definition that has waited for a while for another session's lock.
+    pub fn blocked_definition(&self) -> Option<&str> {
+        self.facts.get(BLOCKED_DEFINITION).map(String::as_str)
+    }
+
+    pub fn drops_replicas(&self) -> bool {
+        self.facts.contains_key(DROPS_REPLICAS)
     }
 
     pub fn has_lost_its_brick(&self) -> bool {
@@ -285,7 +301,9 @@ impl Report {
                 "Redis: acknowledged writes can be lost, and keys that expire can be evicted"
             }
             Service::Cache => "Redis: acknowledged writes can be lost, and any key can be evicted",
-            Service::Files => "GlusterFS: writes need two bricks; a silent one holds all mounts for 42 s",
+            Service::Files => {
+                "GlusterFS: writes need two bricks; a silent one holds all mounts for 42 to 84 s"
+            }
         }
     }
 

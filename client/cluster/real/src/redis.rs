@@ -3,6 +3,7 @@
 mod announce;
 pub(crate) mod config;
 pub(crate) mod door;
+mod overflow;
 
 use crate::choice::users_file;
 use crate::keeper::{self, Keeper, text_of};
@@ -59,14 +60,24 @@ pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> 
     }
     home::replace(&dir.join("redis.conf"), &file)?;
     carry_over(dir, config::is_append_only(&file))?;
-    let child =
-        keeper.spawn(keeper.command(&tools::find("redis-server")?)?.arg("redis.conf"), Signal::TERM)?;
+    let mut command = keeper.command(&tools::find("redis-server")?)?;
+    let mut child = keeper.spawn(command.arg("redis.conf").stdout(Stdio::piped()), Signal::TERM)?;
     match node.chosen.primary {
         primary if primary == *slot => {
             keeper.tell("Redis", "starts as the primary, with the data that it has saved")
         }
         primary => keeper.tell("Redis", &format!("starts as a replica of {primary}")),
     }
+
+    let mut log = BufReader::new(child.stdout.take().expect("it is piped")).split(b'\n');
+    let reader = keeper.clone();
+    plait_supervisor::task::spawn_local(async move {
+        while let Ok(Some(line)) = log.next_segment().await {
+            let line = String::from_utf8_lossy(&line);
+            eprintln!("{line}");
+            overflow::follow(&reader.place, reader.slot, &line);
+        }
+    });
     keeper.outlive(child).await
 }
 

@@ -6,13 +6,13 @@ use crate::{code, services};
 use plait_control::backups::{Attempt, Record};
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::{Context, Step};
-use plait_control::fail::{Code, Fail, Res};
+use plait_control::fail::{Code, Fail, Finding, Res};
 use plait_control::health::States;
 use plait_control::home::Place;
 use plait_control::operation::{self, Run, Title};
 use plait_control::process::Process;
 use plait_control::real::Service;
-use plait_control::service::Services;
+use plait_control::service::{Comparison, Provider, Services};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::{account, events, home, ops, text};
@@ -40,7 +40,7 @@ pub struct Created {
     pub has_new_key: bool,
     /// One sentence for each object of a real service that the backup lacks.
     pub left_out: Vec<String>,
-    /// One sentence for each table of MariaDB whose rows are less certain than the others.
+    /// One sentence for each table of MariaDB whose rows are less certain than the others, and for copies that differ.
     pub caveats: Vec<String>,
 }
 
@@ -54,13 +54,14 @@ async fn source_words(place: &Place, states: &States, slot: Slot, is_whole: bool
 }
 
 /// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that node fails, another is asked.
-/// `dir` is empty at each attempt.
+/// `dir` is empty at each attempt. The nodes in `odd` are asked last.
 pub(crate) async fn from_a_node(
     repository: &Repository,
     ctx: &Context,
     verb: &str,
     dir: Option<&Path>,
     step: Option<&Step<'_>>,
+    odd: &[Slot],
 ) -> Res<(Slot, Value)> {
     talk::view(&ctx.place).await?;
     let (what, mut first_failure, mut failures) = ("the state of the cluster was not read", None, [0; 3]);
@@ -73,9 +74,9 @@ pub(crate) async fn from_a_node(
             reports.iter().find(|report| report.service != Service::Cache && !report.nodes[slot.at()].serves)
         };
         let serving = accounts.iter().filter(|it| it.serves() && unfit(it.slot).is_none());
-        // The nodes of Galera may have different rows, so it is always read at the first one.
-        let best =
-            serving.min_by_key(|it| (failures[it.slot.at()], it.leads() && states.services.sql.is_strict()));
+        // The nodes of Galera may have different rows, so it is always read at the first one that agrees with another.
+        let is_busy = |it: &account::Account| it.leads() && states.services.sql.is_strict();
+        let best = serving.min_by_key(|it| (failures[it.slot.at()], odd.contains(&it.slot), is_busy(it)));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
             dir.map_or(Ok(()), |dir| home::remove_tree(dir).and_then(|()| home::make_dir(dir)))?;
             let config = ctx.place.node_config(slot);
@@ -178,25 +179,57 @@ async fn save_storage(ctx: &Context, contents: &Path) -> Res<()> {
     home::write(&path, &format!("{manifest:#}\n"))
 }
 
+/// Compares the copies of the real services that a backup reads at one node. Returns the lasting differences, each with
+/// its odd node.
+async fn differences(run: &Run<'_>, ctx: &Context) -> Res<Vec<(Finding, Option<Slot>)>> {
+    let services = Services::at(&ctx.place)?;
+    let is_compared =
+        |it: &&dyn Provider| it.service() != Service::Cache && services.real().contains(&it.service());
+    let providers: Vec<&dyn Provider> = services.all().into_iter().filter(is_compared).collect();
+    if providers.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    run.step("compare", "comparing the copies".to_owned(), async |_| {
+        let (states, mut found) = (States::of(&ctx.place).await?, Vec::new());
+        for provider in providers {
+            if let Comparison::Differ(finding, odd) =
+                ctx.unless_cancelled(provider.compare(ctx, &states)).await?
+            {
+                found.push((finding, odd));
+            }
+        }
+        Ok(found)
+    })
+    .await
+}
+
 async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Created> {
     let ctx = &repository.ctx;
     talk::view(&ctx.place).await?;
     let has_new_key = ctx.unless_cancelled(repository.prepare()).await?;
+    let differences = differences(run, ctx).await?;
+    let odd: Vec<Slot> = differences.iter().filter_map(|(_, odd)| *odd).collect();
+
     let when =
         if Services::at(&ctx.place)?.share_one_log() { " at one instant" } else { ", one after the other" };
     let dumped =
         run.step("pin", format!("reading the database, the cache and the files{when}"), async |step| {
-            let (slot, dumped) = from_a_node(repository, ctx, "dump", Some(contents), Some(step)).await?;
+            let (slot, dumped) =
+                from_a_node(repository, ctx, "dump", Some(contents), Some(step), &odd).await?;
             save_storage(ctx, contents).await?;
             save_settings(&ctx.place, contents)?;
             code::save(&ctx.place, contents)?;
             let position = text::count(dumped["position"].as_u64().unwrap_or_default());
             step.gives(&format!("entry {position} of the log, from {slot}"));
-            Ok(dumped)
+            Ok((slot, dumped))
         });
-    let (dumped, text) = (dumped.await?, format!("storing it in {}", repository.whereabouts().0));
-    let created =
+    let ((source, dumped), text) = (dumped.await?, format!("storing it in {}", repository.whereabouts().0));
+    let mut created =
         run.step("store", text, async |step| store(repository, contents, &dumped, step).await).await?;
+    let caveat =
+        |(finding, _): (Finding, _)| format!("{} The backup has the copy of {source}.", finding.found);
+    created.caveats.extend(differences.into_iter().map(caveat));
 
     // If that fails, the copy is only removed less gently. The site's code is left out, because it has links to running code.
     for part in ["sql", "cache.rdb", "files"] {
@@ -250,7 +283,8 @@ async fn store(repository: &Repository, contents: &Path, dumped: &Value, step: &
         caveats: serde_json::from_value(dumped["caveats"].clone()).unwrap_or_default(),
         counts: dumped["counts"].clone(),
         bytes,
-        added_bytes,
+        // restic also counts its own lists of files.
+        added_bytes: added_bytes.min(bytes),
         has_new_key: false,
     })
 }

@@ -350,7 +350,7 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
         if tables.is_ok_and(|script| !script.contains(&format!("`{}`", ready::TABLE))) {
             ready::drop_table(&up.cluster, &up.login, Instant::now() + DROP_MAX).await?;
         }
-        from_a_node(repository, &ctx, "dump", Some(&again), Some(step)).await?;
+        from_a_node(repository, &ctx, "dump", Some(&again), Some(step), &[]).await?;
         repository
             .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()], None)
             .await

@@ -31,6 +31,7 @@ fn every_planted_bug_is_seen() {
             | Bug::RefusalCountsAsCopy
             | Bug::OneSyncKeepsAll
             | Bug::SentAgainBlindly
+            | Bug::FetchNotRepeated
             | Bug::ContentNotAwaited
             | Bug::BackupUnpinsContents
             | Bug::ProofEndsNewerLocks

@@ -166,14 +166,22 @@ impl Port {
         place: &Place,
     ) -> io::Result<()> {
         if self.kind == cache::Door::Replica {
-            return talk::serve(self, stream, from, place, &[]).await.map(drop);
+            // As on Redis, the primary's own port takes writes. After a handover the connection belongs to a replica.
+            let is_primary = *self.doors.is_primary().borrow();
+            let first = match is_primary {
+                true => talk::serve(self, cache::Door::Primary, &mut *stream, from, place, &[]).await?,
+                false => Some(Vec::new()),
+            };
+            let Some(first) = first else { return Ok(()) };
+            return talk::serve(self, cache::Door::Replica, stream, from, place, &first).await.map(drop);
         }
         let patience = PRIMARY_WAIT_MAX * self.scale;
         let (mut first, mut deadline, mut second) = (Vec::new(), Instant::now() + patience, None);
         while let Ok(primary) = timeout_at(deadline, self.primary()).await {
             if primary == self.me {
                 second = None;
-                let Some(moved) = talk::serve(self, &mut *stream, from, place, &take(&mut first)).await?
+                let Some(moved) =
+                    talk::serve(self, self.kind, &mut *stream, from, place, &take(&mut first)).await?
                 else {
                     return Ok(());
                 };

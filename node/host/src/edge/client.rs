@@ -57,7 +57,8 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
     let routes = node::server(host, None)
         .add_service(admitted.named_layer(client))
         .add_service(admitted.named_layer(files))
-        .add_service(admitted.named_layer(cache));
+        .add_service(admitted.named_layer(cache))
+        .add_service(super::grpc_health::service(shared.doors.clone(), host.answer_timeout));
     let routes = reflection::add(routes, Users::new(&sql.users));
     node::serve_routes(routes, door, tasks);
 }

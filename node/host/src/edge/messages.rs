@@ -22,7 +22,9 @@ pub(super) fn within(
 ) -> MapRequestLayer<impl Fn(Request<Body>) -> Request<Body> + Clone + use<>> {
     let budget = budget.clone();
     MapRequestLayer::new(move |request: Request<Body>| {
-        request.map(|body| Body::new(Admitted { body, budget: budget.clone(), lengths: Lengths::default() }))
+        request.map(|body| {
+            Body::new(Admitted { body, budget: budget.clone(), lengths: Lengths::default(), waiting: None })
+        })
     })
 }
 
@@ -30,6 +32,8 @@ struct Admitted {
     body: Body,
     budget: Budget,
     lengths: Lengths,
+    /// The next frame, while it waits for memory.
+    waiting: Option<tonic::codegen::BoxFuture<Frame<Bytes>, Status>>,
 }
 
 impl http_body::Body for Admitted {
@@ -40,19 +44,31 @@ impl http_body::Body for Admitted {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let frame = ready!(Pin::new(&mut self.body).poll_frame(cx));
-        let data = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref());
-        let longest = data.map_or(0, |data| self.lengths.longest_in(data));
-
-        if !self.budget.admits(longest as u64 * COPIES) {
-            let why = self.budget.refusal("The request", "Send less at once");
-            return Poll::Ready(Some(Err(Status::resource_exhausted(why))));
+        if let Some(waiting) = &mut self.waiting {
+            let frame = ready!(waiting.as_mut().poll(cx));
+            self.waiting = None;
+            return Poll::Ready(Some(frame));
         }
-        Poll::Ready(frame)
+
+        let frame = match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
+            Some(Ok(frame)) => frame,
+            end => return Poll::Ready(end),
+        };
+        let needed = frame.data_ref().map_or(0, |data| self.lengths.longest_in(data)) as u64 * COPIES;
+        if self.budget.admits(needed) {
+            return Poll::Ready(Some(Ok(frame)));
+        }
+
+        let budget = self.budget.clone();
+        self.waiting = Some(Box::pin(async move {
+            let refusal = || Status::resource_exhausted(budget.refusal("The request", "Send less at once"));
+            super::admits_soon(&budget, needed).await.then_some(frame).ok_or_else(refusal)
+        }));
+        self.poll_frame(cx)
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.waiting.is_none() && self.body.is_end_stream()
     }
 }
 

@@ -11,7 +11,6 @@
 pub mod addresses;
 mod columns;
 mod files;
-mod kill;
 mod login;
 mod slow_log;
 mod timing;
@@ -20,7 +19,7 @@ pub mod traffic;
 use super::accept::Door;
 use super::brake::Brake;
 use super::places::{Place, Places};
-use super::{Shared, watch_memory};
+use super::{Shared, admits_soon, watch_memory};
 use crate::config::{Config, Host, Sql};
 use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::lines::{Lines, SLOW_LOG};
@@ -29,7 +28,6 @@ use crate::sys;
 use crate::task;
 use addresses::{ClientAddresses, PendingAddress};
 use columns::{Shape, column};
-use kill::Kill;
 
 use plait_base::{ClusterId, Slot};
 use plait_proto::tls::Socket;
@@ -139,6 +137,7 @@ impl MysqlDoor {
 
     /// Accepts connections until the future is dropped. Connections above the limit get error 1040.
     pub async fn serve<N: Net>(self, door: Door<N>) {
+        let _ = self.doors.sql_places.set(Arc::clone(&self.places));
         let shared = Arc::new(self);
         // Connection ids start at the slot number and increase by three. So they are unique across nodes, as
         // `IS_USED_LOCK` requires.
@@ -198,8 +197,6 @@ struct Talk<S> {
     out: Vec<u8>,
     /// What the session was told about its client at the login.
     client: store::Client,
-    /// True if the user may end the connections of other users.
-    may_kill: bool,
     texts: store::Texts,
     to: mpsc::UnboundedSender<Answer>,
     answers: mpsc::UnboundedReceiver<Answer>,
@@ -279,7 +276,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             conn,
             out,
             client: store::Client::default(),
-            may_kill: false,
             texts: store::Texts::default(),
             to,
             answers,
@@ -344,18 +340,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             };
             match read? {
                 0 => return Ok(()),
-                bytes => self.received(bytes),
+                bytes => self.received(bytes).await,
             }
             self.silence.heard = true;
         }
     }
 
     /// Counts bytes that were read, and refuses their request if the node can't spare the memory for it.
-    fn received(&mut self, bytes: usize) {
+    async fn received(&mut self, bytes: usize) {
         let Doors { traffic, budget, .. } = &self.shared.doors;
         traffic.bytes_received.add(bytes);
         let held = self.conn.held_bytes() as u64;
-        if held > budget.modest_bytes() && !budget.admits(REQUEST_COPIES * held) {
+        if held > budget.modest_bytes() && !admits_soon(budget, REQUEST_COPIES * held).await {
             let why = budget.refusal("The request", "Send less at once");
             self.conn.break_off(plait_wire::mysql::Error::NoMemory { why });
         }
@@ -374,7 +370,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
 
     /// Ends the connection of a client that was silent for too long. Its transaction is rolled back.
     async fn leave(&mut self) -> io::Result<()> {
-        let why = "The client was disconnected by the server because of inactivity.";
+        let why = "The client was disconnected by the server because of inactivity. \
+                   See wait_timeout and interactive_timeout for configuring this behavior.";
         tracing::info!(host = self.host, number = self.place.number(), "an idle client was disconnected");
         self.conn.leave(4031, "HY000", why, &mut self.out);
         self.write().await?;
@@ -421,10 +418,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         match event {
             Event::Login(login) => self.login(login).await,
             Event::Command(Command::Query(text)) => {
-                if let Some(kill) = Kill::read(&text) {
-                    self.kill(kill).await;
-                    return Ok(());
-                }
                 let multi = self.conn.multi_statements();
                 self.timing.begin(&text);
                 self.answer(store::Request::Sql { text, multi }, None).await
@@ -527,7 +520,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 read = read(&mut self.stream, &mut self.conn), if ahead => {
                     match read? {
                         0 => return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the client went away")),
-                        bytes => self.received(bytes),
+                        bytes => self.received(bytes).await,
                     }
                 }
             }

@@ -25,10 +25,8 @@ pub struct Places {
 
 #[derive(Debug, Default)]
 struct Inside {
-    /// Maps each connection number to its session and to the signal that closes the connection.
-    ends: HashMap<u32, (SessionId, Arc<Notify>)>,
-    /// The user of each connection that has named one.
-    users: HashMap<u32, String>,
+    /// Maps each connection number to the signal that closes the connection.
+    ends: HashMap<u32, Arc<Notify>>,
     /// Connections that have not logged in, the oldest first.
     strangers: VecDeque<u32>,
 }
@@ -81,32 +79,19 @@ impl Places {
         }
         if (inside.strangers.len() >= self.strangers_max || inside.ends.len() >= self.all_max)
             && let Some(oldest) = inside.strangers.pop_front()
-            && let Some((_, end)) = inside.ends.remove(&oldest)
+            && let Some(end) = inside.ends.remove(&oldest)
         {
             end.notify_one();
         }
         let end = Arc::new(Notify::new());
-        inside.ends.insert(number, (session, Arc::clone(&end)));
+        inside.ends.insert(number, Arc::clone(&end));
         inside.strangers.push_back(number);
         Some(Place { places: Arc::clone(self), number, session, end })
     }
 
-    /// Returns the session of connection `number`, or `None` if there is no such connection.
-    pub fn session(&self, number: u32) -> Option<SessionId> {
-        let inside = self.inside();
-        inside.ends.get(&number).filter(|_| !inside.strangers.contains(&number)).map(|(session, _)| *session)
-    }
-
-    /// The user of connection `number`.
-    pub fn user(&self, number: u32) -> Option<String> {
-        self.inside().users.get(&number).cloned()
-    }
-
-    /// Ends the connection with this number, and returns its session. `None`: no client has this number.
-    pub fn end(&self, number: u32) -> Option<SessionId> {
-        let session = self.session(number)?;
-        self.inside().ends.get(&number)?.1.notify_one();
-        Some(session)
+    /// Ends the connection with this number, if there is one.
+    pub fn end(&self, number: u32) {
+        self.inside().ends.get(&number).inspect(|end| end.notify_one());
     }
 }
 
@@ -123,14 +108,6 @@ impl Place {
         }
         inside.strangers.remove(at);
         true
-    }
-
-    /// Records the user of a connection that has logged in.
-    pub fn belongs_to(&self, user: &str) {
-        let mut inside = self.places.inside();
-        if inside.ends.contains_key(&self.number) {
-            inside.users.insert(self.number, user.to_owned());
-        }
     }
 
     pub fn number(&self) -> u32 {
@@ -152,9 +129,8 @@ impl Drop for Place {
         let mut inside = self.places.inside();
         // A connection that was evicted before login has already lost its permit, and its number may have been
         // reused.
-        if inside.ends.get(&self.number).is_some_and(|(_, end)| Arc::ptr_eq(end, &self.end)) {
+        if inside.ends.get(&self.number).is_some_and(|end| Arc::ptr_eq(end, &self.end)) {
             inside.ends.remove(&self.number);
-            inside.users.remove(&self.number);
             inside.strangers.retain(|number| *number != self.number);
         }
     }
@@ -189,11 +165,11 @@ mod tests {
     async fn clients_have_a_bound_and_can_be_ended_by_number() {
         let places = Places::new(1, 2);
         let (one, two) = (places.enter(1, SessionId(1)).unwrap(), places.enter(4, SessionId(4)).unwrap());
-        assert!(places.end(1).is_none(), "a stranger is no client");
         assert!(one.log_in() && one.log_in() && !two.log_in());
         assert!(places.enter(7, SessionId(7)).is_none());
-        assert!(places.end(1) == Some(SessionId(1)) && is_sent_away(&one).await);
+        places.end(1);
+        assert!(is_sent_away(&one).await && !is_sent_away(&two).await);
         drop(one);
-        assert!(places.end(1).is_none() && two.log_in());
+        assert!(two.log_in());
     }
 }

@@ -16,7 +16,11 @@ const REQUEST_BYTES_MAX: usize = 4096;
 
 /// Adds both versions of the protocol, because clients differ.
 pub(super) fn add(router: Router, users: Users) -> Router {
-    let builder = || Builder::configure().register_encoded_file_descriptor_set(plait_proto::DESCRIPTORS);
+    let builder = || {
+        Builder::configure()
+            .register_encoded_file_descriptor_set(plait_proto::DESCRIPTORS)
+            .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
+    };
     let current = builder().build_v1().expect("the descriptors are generated");
     let earlier = builder().build_v1alpha().expect("the descriptors are generated");
 

@@ -183,6 +183,7 @@ pub fn of(account: &Account) -> NodeStatus {
         galera_compat: status.galera_compat,
         loses_updates: status.loses_updates,
         replays: status.replays,
+        sql_globals: status.globals.values().map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),
         cache_classic: status.cache_classic,
         cache_async_databases: health::async_databases(account),
         cache_out_of_memory: cache.out_of_memory,

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 /// How long this node waits for a referenced chunk to arrive before it requests the chunk.
 pub(super) const PATIENCE: Duration = Duration::from_millis(100);
-/// A message about a chunk counts as lost after this time, unless pieces are still arriving.
+/// A message about a chunk is sent again after this time. If its peer has been silent, the other one is asked.
 pub(super) const SEND_AGAIN: Duration = Duration::from_millis(500);
-/// A request is repeated after this time, even if pieces of other chunks are arriving.
+/// The other peer is asked after this time, even if pieces of other chunks are arriving.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(10);
 /// Pause before the next request for a chunk that no reachable peer has.
 const LATER: Duration = Duration::from_secs(5);
@@ -34,6 +34,13 @@ impl Wanted {
     fn is_lost(&self) -> bool {
         self.lacking.iter().filter(|lacks| **lacks).count() == 2
     }
+}
+
+struct Request {
+    peer: Slot,
+    /// The times at which it was first and last sent.
+    asked: Mono,
+    sent: Mono,
 }
 
 #[derive(Default, Clone, Copy)]
@@ -67,8 +74,7 @@ pub(super) struct Missing {
     chunks: BTreeMap<Digest, Wanted>,
     lost: usize,
     queues: [Queue; 3],
-    /// For each request: the peer, and the time at which it was sent.
-    requested: BTreeMap<Digest, (Slot, Mono)>,
+    requested: BTreeMap<Digest, Request>,
     donors: [Donor; 3],
 }
 
@@ -116,7 +122,7 @@ impl Missing {
     }
 
     fn end_request(&mut self, name: &Digest) -> Option<Slot> {
-        let (peer, _) = self.requested.remove(name)?;
+        let peer = self.requested.remove(name)?.peer;
         let donor = &mut self.donors[peer.at()];
         donor.requests -= 1;
         donor.bytes -= u64::from(self.chunks[name].bytes);
@@ -150,13 +156,24 @@ impl Missing {
     /// Gives up the requests that were not answered in time.
     pub fn expire(&mut self, now: Mono) {
         let mut late = Vec::new();
-        for (name, (peer, asked)) in &self.requested {
+        for (name, Request { peer, asked, .. }) in &self.requested {
             let donor = &mut self.donors[peer.at()];
             let silent = now.since(donor.heard.max(*asked)) >= SEND_AGAIN;
             donor.silent |= silent;
             late.extend((silent || now.since(*asked) >= REQUEST_TIME_MAX).then_some(*name));
         }
         late.into_iter().for_each(|name| self.failed(now, name));
+    }
+
+    /// Returns the requests to send once more. A peer that sends other chunks may have missed one, and it ignores a request
+    /// that it is answering.
+    pub fn repeat(&mut self, now: Mono) -> Vec<(Slot, Digest)> {
+        let mut again = Vec::new();
+        for (name, request) in self.requested.iter_mut().filter(|(_, it)| now.since(it.sent) >= SEND_AGAIN) {
+            request.sent = now;
+            again.push((request.peer, *name));
+        }
+        again
     }
 
     /// Returns the next request to send, if one is due and the limits allow it. Chunks that no client waits for are
@@ -189,7 +206,7 @@ impl Missing {
                 continue;
             };
             self.queues[queue].pop_front();
-            self.requested.insert(name, (peer, now));
+            self.requested.insert(name, Request { peer, asked: now, sent: now });
             let donor = &mut self.donors[peer.at()];
             donor.requests += 1;
             donor.bytes += u64::from(wanted.bytes);

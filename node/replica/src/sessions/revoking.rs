@@ -1,11 +1,11 @@
-//! Finds the sessions that keep memory, and ends them. `crate::pressure` decides when.
+//! Ends sessions: those that KILL names, and those that keep memory. `crate::pressure` decides about the latter.
 
 use super::{Client, Doing, Sessions};
 use crate::api::{Output, Reply, SessionId};
 use crate::locks::OWN_SESSION;
 use crate::node::Replica;
 use plait_base::{Mono, Seqno};
-use plait_sql::Error;
+use plait_sql::{Error, Kill};
 use std::time::Duration;
 
 impl Client {
@@ -64,6 +64,18 @@ impl Sessions {
 }
 
 impl Replica {
+    /// Carries out a session's KILL.
+    pub(super) fn kill(&mut self, Kill { connection, is_query }: Kill) {
+        if !is_query {
+            return self.out.push(Output::Kill { connection });
+        }
+
+        let is_named = |id: &SessionId| self.sessions.connection(*id) == u64::from(connection);
+        if let Some(id) = self.sessions.clients.keys().copied().find(is_named) {
+            self.interrupt(id);
+        }
+    }
+
     /// Ends a session. Its client gets the error, now or at its next request. Returns false if it is only interrupted.
     pub(crate) fn revoke_session(&mut self, id: SessionId, error: Error) -> bool {
         let Some(client) = self.sessions.clients.get(&id) else { return false };

@@ -32,6 +32,8 @@ pub(crate) struct Held(Arc<Account>);
 #[derive(Debug, Default)]
 struct Account {
     bytes: AtomicU64,
+    /// The bytes that the budget has last refused; 0 for none.
+    refused: AtomicU64,
     node: Arc<Node>,
 }
 
@@ -50,7 +52,7 @@ impl Held {
     }
 
     fn on(node: Arc<Node>) -> Held {
-        Held(Arc::new(Account { bytes: AtomicU64::new(0), node }))
+        Held(Arc::new(Account { node, ..Account::default() }))
     }
 
     /// Makes this an account on the node of `other`, unless it is one.
@@ -86,10 +88,25 @@ impl Held {
         )
     }
 
+    /// Asks the budget, and remembers a refusal.
+    #[inline]
+    pub fn admits(&self, bytes: u64) -> bool {
+        let is_admitted = self.budget().admits(bytes);
+        if !is_admitted {
+            self.0.refused.store(bytes, Relaxed);
+        }
+        is_admitted
+    }
+
+    /// Takes the bytes that the budget has last refused.
+    pub fn take_refused(&self) -> Option<u64> {
+        Some(self.0.refused.swap(0, Relaxed)).filter(|bytes| *bytes > 0)
+    }
+
     /// Fails with error 1041 unless a request may hold so many bytes.
     #[inline]
     pub fn admit(&self, bytes: u64, what: &str, remedy: &str) -> Result<(), Error> {
-        if self.budget().admits(bytes) {
+        if self.admits(bytes) {
             return Ok(());
         }
         Err(Error::Sql { code: 1041, state: "HY000", message: self.budget().refusal(what, remedy) })
@@ -129,7 +146,7 @@ impl Kept {
     }
 
     fn tell(&mut self) -> Result<(), Error> {
-        let Account { bytes, node } = &*self.held.0;
+        let Account { bytes, node, .. } = &*self.held.0;
         let more = self.bytes - std::mem::replace(&mut self.told, self.bytes);
         let own = bytes.fetch_add(more, Relaxed) + more;
         let all = if self.is_for_writes { 0 } else { node.bytes.fetch_add(more, Relaxed) + more };
@@ -143,7 +160,7 @@ impl Kept {
             )
         } else if self.bytes > KEPT_BYTES_MAX {
             format!("one step of a statement keeps at most {KEPT_BYTES_MAX} bytes of rows. {remedy}")
-        } else if !node.budget.admits(own) {
+        } else if !self.held.admits(own) {
             node.budget.refusal("the statement", remedy)
         } else {
             return Ok(());

@@ -170,7 +170,7 @@ impl Cx<'_, '_> {
             return Err(Stop::Pause);
         }
         ended?;
-        Ok(Datum::of(&call.returned()?).into_owned())
+        Ok(Datum::of(&call.returned(self.checks)?).into_owned())
     }
 
     fn subquery(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {

@@ -69,12 +69,15 @@ impl Parsed {
             *rest = after;
             let sought = match first {
                 _ if length > 0 => self.word(word, boolean && rest.starts_with('*')).map(Sought::Word),
-                '"' if boolean => {
+                '"' if boolean || rest.contains('"') => {
                     let (phrase, after) = rest.split_once('"').unwrap_or((rest, ""));
                     *rest = after;
                     let numbers: Vec<_> = words(phrase).filter_map(|word| self.word(word, false)).collect();
                     (!numbers.is_empty()).then(|| {
-                        self.phrases.push(words(phrase).map(str::to_owned).collect());
+                        // As in InnoDB, a phrase begins at its first word that the key has.
+                        self.phrases.push(
+                            words(phrase).skip_while(|word| !is_indexed(word)).map(str::to_owned).collect(),
+                        );
                         Sought::Phrase(self.phrases.len() - 1, numbers)
                     })
                 }
@@ -94,6 +97,9 @@ impl Parsed {
                 }
                 _ => None,
             };
+            // No row has a required word that the key leaves out.
+            let is_required = operator == '+' && (length > 0 || matches!(first, '"' | '('));
+            let sought = sought.or_else(|| is_required.then(|| Sought::Group(Vec::new())));
             terms.extend(sought.map(|sought| Term(operator, sought)));
             operator = ' ';
         }

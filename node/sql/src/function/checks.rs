@@ -25,6 +25,10 @@ pub struct Checks {
     /// True if the statement writes. A questionable value then causes an error instead of a warning.
     pub strict: bool,
     pub mode: Mode,
+    /// True without the mode `ERROR_FOR_DIVISION_BY_ZERO`. Such a division then gives no warning.
+    pub divides_silently: bool,
+    /// True in a stored program, where a handler may take the note that a decimal was rounded.
+    pub notes_rounding: bool,
     pub zone: Zone,
     /// The zone that the name `SYSTEM` stands for.
     pub system_zone: Zone,

@@ -85,7 +85,9 @@ pub fn arith(how: Arith, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<
     let shown =
         || format!("{} {} {}", a.to_text().unwrap_or_default(), how.sign(), b.to_text().unwrap_or_default());
     if matches!(how, Arith::Div | Arith::Whole | Arith::Rem) && is_zero(y) {
-        checks.doubt(1365, "22012", || "Division by 0".to_owned())?;
+        if checks.strict || !checks.divides_silently {
+            checks.doubt(1365, "22012", || "Division by 0".to_owned())?;
+        }
         return Ok(Datum::Null);
     }
     if let (Number::Int(x), Number::Int(y)) = (x, y) {

@@ -52,6 +52,9 @@ fn defines_program(tokens: &[TokenWithSpan]) -> bool {
     if is(tokens.first(), &["BEGIN"]) {
         return is(tokens.get(1), &["NOT"]);
     }
+    if is(tokens.first(), &["CASE", "IF", "LOOP", "REPEAT", "WHILE"]) {
+        return true;
+    }
     let programs = ["TRIGGER", "PROCEDURE", "FUNCTION", "EVENT"];
     let others = ["TABLE", "VIEW", "INDEX", "DATABASE", "SCHEMA", "USER"];
     let mut kinds = tokens.iter().filter(|token| is(Some(token), &programs) || is(Some(token), &others));

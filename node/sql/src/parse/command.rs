@@ -5,6 +5,7 @@
 
 use crate::parse::alter::{AlterTable, alter_table, create_index, drop_index};
 use crate::parse::cursor::{Cursor, unsupported};
+use crate::parse::expression::{Expression, expression};
 use crate::parse::name::{Account, TableRef};
 use crate::parse::set::{self, Setting, Transaction};
 use crate::parse::show::{self, Filter, Subject, Upkeep};
@@ -15,6 +16,7 @@ use crate::parse::types::Declared;
 use crate::parse::users::{self, UserStatement};
 use plait_store::Error;
 use sqlparser::parser::Parser;
+use sqlparser::tokenizer::Token;
 
 #[derive(Debug)]
 // A session has one command at a time, so the size of the enum does not matter.
@@ -33,9 +35,22 @@ pub enum Command {
     Flush {
         locks: bool,
     },
+    Event(EventStatement),
+    Kill {
+        target: Expression,
+        is_query: bool,
+    },
     Set(Vec<Setting>),
     Transaction(Transaction),
     Use(String),
+}
+
+/// CREATE, ALTER or DROP EVENT, without the event's definition.
+#[derive(Debug)]
+pub struct EventStatement {
+    pub name: TableRef,
+    pub creates: bool,
+    pub if_exists: bool,
 }
 
 /// A statement that changes the catalogue with one operation.
@@ -104,6 +119,7 @@ const FIRST_WORDS: &[&str] = &[
     "OPTIMIZE",
     "REPAIR",
     "FLUSH",
+    "KILL",
 ];
 
 /// Returns whether [`parse`] reads this statement.
@@ -127,6 +143,12 @@ pub fn parse(mut tokens: Tokens) -> Result<Command, Error> {
 fn command(p: &mut Parser<'_>, source: &Source) -> Result<Command, Error> {
     if let Some(statement) = users::statement(p)? {
         return Ok(Command::Define(Definition::Users(statement)));
+    }
+    if let Some(statement) = event(p)? {
+        return Ok(Command::Event(statement));
+    }
+    if p.eat("KILL") {
+        return kill(p).map(|(target, is_query)| Command::Kill { target, is_query });
     }
     if p.eat("SET") {
         return set::set(p).map(Command::Set);
@@ -153,20 +175,43 @@ fn command(p: &mut Parser<'_>, source: &Source) -> Result<Command, Error> {
     }
 }
 
+/// Reads what follows the word KILL: the connection, and whether only its statement is meant.
+pub fn kill(p: &mut Parser<'_>) -> Result<(Expression, bool), Error> {
+    p.eat_one(&["HARD", "SOFT"]);
+    let is_query = p.eat_one(&["CONNECTION", "QUERY"]) == Some("QUERY");
+    // Alone, such a word is a routine's variable.
+    if !matches!(p.peek_nth_token(1).token, Token::EOF | Token::SemiColon)
+        && let Some(what) = p.eat_one(&["ID", "USER"])
+    {
+        return unsupported(format!("KILL by {what}"));
+    }
+    Ok((expression(p)?, is_query))
+}
+
+/// Reads a statement about an event; `None` if another statement comes.
+fn event(p: &mut Parser<'_>) -> Result<Option<EventStatement>, Error> {
+    let start = p.index();
+    let Some(verb) = p.eat_one(&["CREATE OR REPLACE", "CREATE", "ALTER", "DROP"]) else { return Ok(None) };
+    if definer(p).is_err() || !p.eat("EVENT") {
+        while p.index() > start {
+            p.prev_token();
+        }
+        return Ok(None);
+    }
+
+    let if_exists = p.eat_one(&["IF EXISTS", "IF NOT EXISTS"]).is_some();
+    let name = p.table()?;
+    if verb.starts_with("CREATE") {
+        p.want("ON SCHEDULE")?;
+    }
+    while verb != "DROP" && p.next_token().token != Token::EOF {}
+    Ok(Some(EventStatement { name, creates: verb.starts_with("CREATE"), if_exists }))
+}
+
 /// The error for an object that Plait does not have, or for a word that names no object.
 fn no_such_object<T>(p: &mut Parser<'_>, verb: &str) -> Result<T, Error> {
-    let missing = [
-        "SEQUENCE",
-        "EVENT",
-        "ROLE",
-        "USER",
-        "SERVER",
-        "TABLESPACE",
-        "LOGFILE",
-        "PACKAGE",
-        "AGGREGATE",
-        "INSTANCE",
-    ];
+    let missing =
+        ["SEQUENCE", "ROLE", "USER", "SERVER", "TABLESPACE", "LOGFILE", "PACKAGE", "AGGREGATE", "INSTANCE"];
     match p.eat_one(&missing) {
         Some(what) => unsupported(format!("{verb} {what}")),
         None => Err(p.unexpected(&format!("what to {}", verb.to_lowercase()))),

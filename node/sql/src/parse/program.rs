@@ -209,6 +209,7 @@ impl Reader {
             leaves: Vec::new(),
         });
         if word == "BEGIN" {
+            self.p.eat("NOT ATOMIC");
             self.block()?;
         } else {
             // Each round begins with a statement, so that even an endless loop lets others run, and can be killed.
@@ -490,6 +491,19 @@ impl Reader {
         Ok(())
     }
 
+    /// Reads what follows KILL. The session runs that statement, and sees no local variables. So it gets a user variable.
+    fn kill(&mut self) -> Result<(), Error> {
+        const TARGET: &str = "plait_kill_target";
+
+        let (target, is_query) = crate::parse::command::kill(&mut self.p)?;
+        let setting = Reader::setting((*target.0).clone(), Variable::User(TARGET.into()), &self.visible);
+        self.emit(Instruction::Run(setting));
+
+        let what = if is_query { "QUERY" } else { "CONNECTION" };
+        self.emit(Instruction::Command(format!("KILL {what} @{TARGET}")));
+        Ok(())
+    }
+
     fn signal(&mut self, again: bool) -> Result<(), Error> {
         let mut state = None;
         if !again || !(self.p.at("SET") || self.p.sign_at(0, ';') || self.p.at_end()) {
@@ -547,6 +561,9 @@ impl Reader {
         }
         if let Some(word) = self.p.eat_one(&["USE", "LOCK", "UNLOCK"]) {
             return refuse(1314, "0A000", format!("{word} is not allowed in stored procedures"));
+        }
+        if self.kind == Kind::Procedure && self.p.eat("KILL") {
+            return self.kill();
         }
         let temporary = self.p.word_at(1).is_some_and(|word| word.eq_ignore_ascii_case("TEMPORARY"));
         let tokens = self.rest()?;

@@ -179,7 +179,6 @@ pub fn transaction(p: &mut Parser<'_>) -> Result<Transaction, Error> {
     };
     let first = ["START TRANSACTION", "BEGIN", "COMMIT", "ROLLBACK", "SAVEPOINT", "RELEASE SAVEPOINT"];
     let ends = match p.eat_one(&first).ok_or_else(|| p.unexpected("a statement"))? {
-        "BEGIN" if p.at("NOT ATOMIC") => return unsupported("BEGIN NOT ATOMIC"),
         "BEGIN" | "START TRANSACTION" => return begin(p),
         "SAVEPOINT" => return savepoint(p, Savepoint::Set),
         "RELEASE SAVEPOINT" => return savepoint(p, Savepoint::Release),

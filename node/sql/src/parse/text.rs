@@ -164,6 +164,11 @@ impl Tokens {
         self.source.clone()
     }
 
+    /// The statement's own text, with its version comments opened.
+    pub fn text(&self) -> &str {
+        self.source.between(self.place(), self.end())
+    }
+
     /// Checks the statement's depth, and moves its tokens into a parser.
     pub fn parser(&mut self) -> Result<Parser<'static>, Error> {
         self.tokens = crate::parse::chains::grouped(std::mem::take(&mut self.tokens));

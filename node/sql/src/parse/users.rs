@@ -34,6 +34,8 @@ pub enum UserStatement {
 pub struct Options {
     pub locked: Option<bool>,
     pub needs_tls: Option<bool>,
+    /// True if it limits connections or statements. Plait does not enforce that.
+    pub has_limits: bool,
 }
 
 #[derive(Debug)]
@@ -50,6 +52,8 @@ pub struct Grant {
     /// `None` revokes everything, at all levels.
     pub on: Option<On>,
     pub users: Vec<UserSpec>,
+    /// See [`Options::has_limits`].
+    pub has_limits: bool,
 }
 
 #[derive(Debug)]
@@ -99,10 +103,28 @@ fn spec(p: &mut Parser<'_>) -> Result<UserSpec, Error> {
             return unsupported(format!("the authentication plugin {method}"));
         }
     }
+    if p.eat_one(&["USING PASSWORD", "AS PASSWORD"]).is_some() {
+        return Ok(UserSpec { account, password: Some(p.group(Cursor::text)?.concat()) });
+    }
     if let Some(what) = p.eat_one(&["BY PASSWORD", "BY RANDOM", "AS", "USING"]) {
         return unsupported(format!("IDENTIFIED {what}"));
     }
     Ok(UserSpec { account, password: Some(if p.eat("BY") { p.text()? } else { String::new() }) })
+}
+
+/// Takes limits such as `WITH MAX_USER_CONNECTIONS 3`, and returns whether one of them is above 0.
+fn limits(p: &mut Parser<'_>) -> Result<bool, Error> {
+    const LIMITS: [&str; 4] =
+        ["MAX_CONNECTIONS_PER_HOUR", "MAX_QUERIES_PER_HOUR", "MAX_UPDATES_PER_HOUR", "MAX_USER_CONNECTIONS"];
+
+    if LIMITS.iter().any(|limit| p.at(&format!("WITH {limit}"))) {
+        p.want("WITH")?;
+    }
+    let mut is_limited = false;
+    while p.eat_one(&LIMITS).is_some() {
+        is_limited |= p.number()? > 0;
+    }
+    Ok(is_limited)
 }
 
 fn options(p: &mut Parser<'_>) -> Result<Options, Error> {
@@ -115,7 +137,9 @@ fn options(p: &mut Parser<'_>) -> Result<Options, Error> {
         "ACCOUNT UNLOCK",
         "ACCOUNT LOCK",
     ];
-    while let Some(words) = p.eat_one(&known) {
+    loop {
+        it.has_limits |= limits(p)?;
+        let Some(words) = p.eat_one(&known) else { break };
         it.locked = words.strip_prefix("ACCOUNT ").map(|how| how == "LOCK").or(it.locked);
         it.needs_tls = words.strip_prefix("REQUIRE ").map(|what| what == "SSL").or(it.needs_tls);
     }
@@ -146,7 +170,8 @@ fn set_password(p: &mut Parser<'_>) -> Result<UserStatement, Error> {
 
 /// Reads what follows GRANT or REVOKE. `before_users` is TO or FROM.
 fn grant(p: &mut Parser<'_>, before_users: &str) -> Result<Grant, Error> {
-    let mut it = Grant { privileges: Privilege::NONE, all: false, on: None, users: Vec::new() };
+    let mut it =
+        Grant { privileges: Privilege::NONE, all: false, on: None, users: Vec::new(), has_limits: false };
     p.list(|p| {
         let mut words = Vec::new();
         while p.word_at(0).is_some() && !p.at("ON") && !p.at(before_users) {
@@ -175,6 +200,7 @@ fn grant(p: &mut Parser<'_>, before_users: &str) -> Result<Grant, Error> {
     if before_users == "TO" && p.eat("WITH GRANT OPTION") {
         it.privileges = it.privileges.with(Privilege::GRANT_OPTION);
     }
+    it.has_limits = limits(p)?;
     if options(p)? == Options::default() {
         Ok(it)
     } else {

@@ -3,9 +3,11 @@
 use crate::bind::refuse;
 use crate::execute::Cx;
 use crate::execute::held::Packed;
-use crate::function::{Checks, Warning};
-use crate::parse::syntax::Variable;
-use crate::program::{Condition, Instruction, Program};
+use crate::function::Checks;
+use crate::parse::program::{Kind, parse};
+use crate::parse::syntax::{Receiver, Variable, What};
+use crate::program::conditions::Raised;
+use crate::program::{Instruction, Program, Visible};
 use crate::request::OUT_PARAMETERS;
 use crate::session::mode::SqlMode;
 use crate::session::settings;
@@ -47,8 +49,8 @@ pub struct Activation {
     access: Access,
     /// The caller's variable for each OUT parameter.
     outs: Vec<(usize, Variable)>,
-    /// The handlers that are running, each with the place of the failure and its error.
-    handling: Vec<(usize, usize, Error)>,
+    /// The handlers that are running, each with the place of the failure and its condition.
+    handling: Vec<(usize, usize, Raised)>,
     pub(super) returned: bool,
     /// True once one of its statements has set `ROW_COUNT()`.
     has_row_count: bool,
@@ -80,23 +82,15 @@ pub fn assign(
         (Variable::User(name), _) => vars.set_user_var(name, checks.local(datum, from)),
         (Variable::Parameter, _) => Ok(()),
         (Variable::Local(at), program) => {
-            let column = &program.as_ref().expect("only a program has local variables").locals[*at];
-            vars.locals.values[*at] = convert(column, datum, from, checks, 1)?;
+            let program = program.as_ref().expect("only a program has local variables");
+            let value = convert(&program.locals[*at], datum, from, checks, 1);
+            // As in MySQL, a variable that has refused a value is NULL.
+            if value.is_err() && *at >= program.row_values {
+                vars.locals.values[*at] = Value::Null;
+            }
+            vars.locals.values[*at] = value?;
             Ok(())
         }
-    }
-}
-
-/// An error that IGNORE or a lenient mode has turned into a warning keeps its SQLSTATE.
-fn state_of_warning(code: u16) -> &'static str {
-    match code {
-        1048 | 1062 | 1451 | 1452 | 4025 => "23000",
-        1264 => "22003",
-        1292 | 1366 => "22007",
-        1441 => "22008",
-        1365 => "22012",
-        1364 | 1411 => "HY000",
-        _ => "01000",
     }
 }
 
@@ -214,12 +208,11 @@ impl Activation {
                 (cursor, _) => drop(cursor.take_if(|_| *close)),
             },
             Instruction::Fetch(number, variables) => self.fetch(*number, variables, vars)?,
-            Instruction::Signal { state, text, code } => return Err(self.signal(*state, *text, *code)?),
             Instruction::NoCase => return refuse(1339, "20000", "Case not found for CASE statement"),
             Instruction::Return => (next, self.returned) = (self.program.code.len(), true),
             Instruction::Handled => {
-                let (handler, failed, error) = self.handling.pop().expect("a handler was running");
-                if vars.state.warnings.iter().any(|warning| warning.code == error.code().0) {
+                let (handler, failed, raised) = self.handling.pop().expect("a handler was running");
+                if vars.state.warnings.iter().any(|warning| warning.code == raised.error.code().0) {
                     vars.state.warnings.clear();
                 }
 
@@ -230,8 +223,11 @@ impl Activation {
                     _ => failed + 1,
                 };
             }
-            Instruction::Run(_) | Instruction::Command(_) | Instruction::Test { .. } => {
-                unreachable!("these are statements")
+            Instruction::Run(_)
+            | Instruction::Command(_)
+            | Instruction::Test { .. }
+            | Instruction::Signal { .. } => {
+                unreachable!("the interpreter runs these")
             }
         }
         self.at = next;
@@ -255,60 +251,52 @@ impl Activation {
         self.deliver(variables.iter().cloned().zip(row), vars)
     }
 
+    /// Returns whether the current statement computes the value of a RETURN.
+    pub(super) fn is_at_return(&self) -> bool {
+        matches!(self.program.code.get(self.at + 1), Some(Instruction::Return))
+    }
+
     /// The condition of SIGNAL or RESIGNAL.
-    fn signal(&self, state: Option<&'static str>, text: usize, code: usize) -> Result<Error, Error> {
-        let (number, state, message) = match (state, self.handling.last()) {
-            (Some(state), _) if state.starts_with("01") => {
-                (1642, state, "Unhandled user-defined warning condition".into())
-            }
-            (Some(state), _) if state.starts_with("02") => {
-                (1643, state, "Unhandled user-defined not found condition".into())
-            }
-            (Some(state), _) => (1644, state, "Unhandled user-defined exception condition".into()),
-            (None, Some((.., error)))
-                if [text, code].iter().all(|at| self.locals.values[*at] == Value::Null) =>
-            {
-                return Ok(error.clone());
-            }
-            (None, Some((.., error))) => (error.code().0, error.code().1, error.to_string()),
+    fn signal(&self, state: Option<&'static str>, text: usize, code: usize) -> Result<Raised, Error> {
+        let (text, code) = (&self.locals.values[text], &self.locals.values[code]);
+        let raised = match (state, self.handling.last()) {
+            (Some(state), _) => Raised::of_state(state),
+            (None, Some((.., raised))) => raised.clone(),
             (None, None) => return refuse(1645, "0K000", "RESIGNAL when handler not active"),
         };
-        let code = if let Value::Int(code) = self.locals.values[code] { code as u16 } else { number };
-        let message = if let Value::Text(text) = &self.locals.values[text] { text.clone() } else { message };
-        Ok(Error::Sql { code, state, message })
+        Ok(raised.with(code, text))
     }
 
     /// Goes to the handler for a warning that the current instruction has raised. Returns false if there is none.
     fn handle_warnings(&mut self, vars: &mut Vars) -> bool {
-        let condition = |warning: &Warning| {
-            let (code, message) = (warning.code, warning.message.clone());
-            Error::Sql { code, state: if code == 1329 { "02000" } else { "01000" }, message }
-        };
         let are_new = std::mem::take(&mut vars.state.warnings.are_new);
-        are_new && vars.state.warnings.iter().any(|warning| self.handle(&condition(warning)))
+        // The last warning that has a handler counts.
+        are_new && vars.state.warnings.iter().rev().any(|warning| self.handle(|| Raised::of_warning(warning)))
     }
 
     /// Goes to the handler for a condition of the current instruction. Returns false if there is none.
-    fn handle(&mut self, error: &Error) -> bool {
-        let (code, state) = error.code();
-        let fits = |condition: &&Condition| match (condition, &state[..2]) {
-            (Condition::Code(wanted), _) => *wanted == code,
-            (Condition::State(wanted), _) if state == "01000" => wanted == state_of_warning(code),
-            (Condition::State(wanted), _) => wanted == state,
-            (Condition::Warning, class) => class == "01",
-            (Condition::NotFound, class) => class == "02",
-            (Condition::Exception, class) => !matches!(class, "01" | "02"),
-        };
-        // The innermost block decides, and in it the most exact condition.
-        let each =
-            self.program.handlers.iter().enumerate().filter(|(_, handler)| handler.covers.contains(&self.at));
-        let each = each.filter_map(|(at, it)| {
-            Some((std::cmp::Reverse(it.covers.start), it.conditions.iter().filter(fits).min()?, at))
-        });
-        let Some((.., at)) = each.min() else { return false };
-        self.handling.push((at, self.at, error.clone()));
+    fn handle(&mut self, raised: impl FnOnce() -> Raised) -> bool {
+        if self.program.handlers.is_empty() {
+            return false;
+        }
+
+        let raised = raised();
+        let Some(at) = raised.handler(&self.program.handlers, self.at) else { return false };
+        self.handling.push((at, self.at, raised));
         self.at = self.program.handlers[at].start;
         true
+    }
+
+    /// As in MySQL, a variable whose SET has failed is NULL, unless the statement has not even found its tables.
+    fn clear_failed_variable(&mut self, error: &Error) {
+        if let Some(Instruction::Run(statement)) = self.program.code.get(self.at)
+            && let What::Values(_, Receiver::Variables(variables)) = &statement.syntax.what
+            && let [Variable::Local(at)] = variables[..]
+            && at >= self.program.row_values
+            && !matches!(error, Error::NoTable { .. })
+        {
+            self.locals.values[at] = Value::Null;
+        }
     }
 }
 
@@ -316,7 +304,21 @@ impl Interpreter {
     /// The interpreter for a client's CALL.
     pub fn of_call(call: Arc<Parsed>, vars: &Vars) -> Interpreter {
         let (mode, collation) = (vars.mode(), vars.connection_collation());
-        let program = Program { mode, collation, code: vec![Instruction::Run(call)], ..Program::default() };
+        Interpreter::of(
+            Program { mode, collation, code: vec![Instruction::Run(call)], ..Program::default() },
+            vars,
+        )
+    }
+
+    /// The interpreter for a client's compound statement, such as IF.
+    pub fn of_compound(text: &str, vars: &Vars) -> Result<Interpreter, Error> {
+        let program =
+            Program { mode: vars.mode(), collation: vars.connection_collation(), ..Program::default() };
+        let program = parse(program, text, Kind::Procedure, Visible::default(), vars.state.system.database)?;
+        Ok(Interpreter::of(program, vars))
+    }
+
+    fn of(program: Program, vars: &Vars) -> Interpreter {
         Interpreter {
             stack: vec![Activation::new(
                 Arc::new(program),
@@ -362,12 +364,17 @@ impl Interpreter {
                     return Ok(Next::Run(Arc::clone(statement)));
                 }
                 Some(Instruction::Command(text)) => return Ok(Next::Command(text.clone())),
+                Some(Instruction::Signal { state, text, code }) => {
+                    let raised = top.signal(*state, *text, *code).unwrap_or_else(Raised::of_error);
+                    self.raise(raised, vars)?;
+                    continue;
+                }
                 Some(instruction) => top.step(instruction, vars),
                 None if self.stack.len() == 1 => return Ok(Next::End),
                 None => self.return_to_caller(vars),
             };
             if let Err(error) = stepped {
-                self.failed(error, vars)?;
+                self.raise(Raised::of_error(error), vars)?;
             }
         }
     }
@@ -420,29 +427,29 @@ impl Interpreter {
 
     /// Goes on after a failure, if a handler takes it. Otherwise returns the error.
     pub fn failed(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
-        let top = self.top();
-        let (code, state) = error.code();
-        let is_warning =
-            state.starts_with("01") && matches!(top.program.code[top.at], Instruction::Signal { .. });
-        if is_warning {
-            vars.state.warnings = vec![Warning { level: "Warning", code, message: error.to_string() }].into();
-            vars.state.row_count = 0;
-        } else {
-            vars.failed(&error);
+        self.top().clear_failed_variable(&error);
+        self.raise(Raised::of_error(error), vars)
+    }
+
+    /// Goes to the handler for a condition. Without one, an error is returned, and after a warning the program goes on.
+    fn raise(&mut self, raised: Raised, vars: &mut Vars) -> Result<(), Error> {
+        match raised.warning() {
+            Some(warning) => (vars.state.warnings, vars.state.row_count) = (vec![warning].into(), 0),
+            None => vars.failed(&raised.error),
         }
         vars.state.warnings.are_new = false;
 
         loop {
             let top = self.top();
-            if top.handle(&error) {
+            if top.handle(|| raised.clone()) {
                 return Ok(());
             }
-            if is_warning {
+            if raised.warning().is_some() {
                 top.at += 1;
                 return Ok(());
             }
             if self.stack.len() == 1 {
-                return Err(error);
+                return Err(raised.error);
             }
             self.stack.pop();
         }

@@ -6,6 +6,7 @@
 use crate::bind::{refuse, unsupported};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
+use crate::function::Checks;
 use crate::program::{Activation, Interpreter, Next, Program};
 use crate::session::env::{Env, Place};
 use crate::session::state::Warnings;
@@ -23,6 +24,7 @@ pub struct Nested {
     run: Option<Run>,
     before: Option<Place>,
     /// The session's `LAST_INSERT_ID()`, `FOUND_ROWS()` and warnings, which a trigger or function changes only for itself.
+    /// After its end, the warnings are its own.
     last_insert_id: i64,
     found_rows: u64,
     warnings: Warnings,
@@ -67,8 +69,10 @@ impl Nested {
         Ok(Nested::new(program, Activation::inside(program, values, cx)?, cx))
     }
 
-    /// The value of a function that has ended.
-    pub fn returned(mut self) -> Result<Value, Error> {
+    /// The value of a function that has ended. The warnings of its RETURN go to the caller's `checks`.
+    pub fn returned(mut self, checks: &Checks) -> Result<Value, Error> {
+        self.warnings.iter().for_each(|it| checks.warn(it.level, it.code, it.message.clone()));
+
         let (top, result) = (self.interpreter.top(), self.program.result.expect("only a function is asked"));
         if !top.returned {
             return refuse(1321, "2F005", format!("FUNCTION {} ended without RETURN", self.program.name));
@@ -87,7 +91,7 @@ impl Nested {
         if !matches!(ended, Err(Stop::Pause)) {
             env.vars.state.last_insert_id = self.last_insert_id;
             env.vars.state.found_rows = self.found_rows;
-            env.vars.state.warnings = std::mem::take(&mut self.warnings);
+            std::mem::swap(&mut env.vars.state.warnings, &mut self.warnings);
         }
         ended
     }
@@ -106,6 +110,9 @@ impl Nested {
                         ))?
                     }
                 };
+                if self.interpreter.top().is_at_return() {
+                    env.vars.state.warnings.clear();
+                }
                 self.before = self.interpreter.may_handle().then(|| env.place());
             }
             self.interpreter.exchange(env.vars);

@@ -5,6 +5,7 @@ use crate::execute::Stop;
 use crate::function::Checks;
 use crate::local::Local;
 use crate::session::Context;
+use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_store::txn::Mark;
 use plait_store::{Error, IdRun, Isolation, Locking, Settings, StepResult, Store, TableId, Txn};
@@ -117,6 +118,8 @@ impl Env<'_> {
             self.vars.now(self.ctx),
             0,
         );
+        checks.divides_silently = !self.vars.mode().has(SqlMode::ERROR_FOR_DIVISION_BY_ZERO);
+        checks.notes_rounding = self.vars.locals.program.is_some();
         checks.held = Some(self.vars.held.clone());
         checks.system_zone = self.vars.state.system.system_zone.clone();
         checks

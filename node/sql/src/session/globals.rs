@@ -10,24 +10,40 @@ use plait_store::{Datum, Error};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// Variables that are read-only in a session, and that MariaDB lets `SET GLOBAL` change. Seed files often set them.
-const SERVER_OPTIONS: [&str; 16] = [
-    "event_scheduler",
-    "general_log",
-    "init_connect",
-    "innodb_buffer_pool_size",
-    "innodb_default_row_format",
-    "innodb_file_per_table",
-    "innodb_flush_log_at_trx_commit",
-    "innodb_stats_on_metadata",
-    "innodb_stats_persistent",
-    "local_infile",
-    "log_bin_trust_function_creators",
-    "log_output",
-    "max_connections",
-    "max_prepared_stmt_count",
-    "query_cache_size",
-    "query_cache_type",
+/// Options that only tune a server, or that raise a limit. Seed files often set them, so a new value gets only a warning.
+/// Each has the setting that takes its place, if there is one.
+const TUNING_OPTIONS: [(&str, Option<&str>); 16] = [
+    ("event_scheduler", None),
+    ("general_log", None),
+    ("innodb_buffer_pool_size", None),
+    ("innodb_default_row_format", None),
+    ("innodb_file_per_table", None),
+    ("innodb_flush_log_at_trx_commit", None),
+    ("innodb_stats_auto_recalc", None),
+    ("innodb_stats_on_metadata", None),
+    ("innodb_stats_persistent", None),
+    ("log_bin_trust_function_creators", None),
+    ("log_output", None),
+    ("max_allowed_packet", Some("host.sql_packet_bytes_max")),
+    ("max_connections", Some("host.sql_connections_max")),
+    ("max_prepared_stmt_count", None),
+    ("query_cache_size", None),
+    ("query_cache_type", None),
+];
+
+/// Options that decide what clients may do. They can only get the value that they have.
+const STRICT_OPTIONS: [&str; 2] = ["init_connect", "local_infile"];
+
+/// More variables that `SET GLOBAL` changes on one node, beside the [configured](CONFIGURED_GLOBALS) ones.
+const NODE_GLOBALS: [&str; 8] = [
+    "group_concat_max_len",
+    "innodb_lock_wait_timeout",
+    "interactive_timeout",
+    "lock_wait_timeout",
+    "long_query_time",
+    "net_read_timeout",
+    "net_write_timeout",
+    "wait_timeout",
 ];
 
 /// Writes a value so that equal ones are equal texts.
@@ -68,6 +84,11 @@ impl Globals {
         vars.value(known(name).expect("the caller names a variable"))
     }
 
+    /// The variables that were set, with their values.
+    pub fn values(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        self.0.iter().flat_map(|values| values.iter()).map(|(name, text)| (*name, text.as_str()))
+    }
+
     fn put(&mut self, name: &'static str, text: Option<String>) {
         let values = Arc::make_mut(self.0.get_or_insert_default());
         match text {
@@ -95,13 +116,21 @@ impl Vars {
             return Ok(());
         }
 
-        if SERVER_OPTIONS.contains(name) {
-            let present = normalised(&self.value(entry));
-            if value.is_none_or(|value| value.to_text().is_some_and(|text| normalised(&text) == present)) {
+        let tuning = TUNING_OPTIONS.iter().find(|(option, _)| option == name);
+        if tuning.is_some() || STRICT_OPTIONS.contains(name) {
+            let present = self.value(entry);
+            let is_present = |text: &str| normalised(text) == normalised(&present);
+            if value.is_none_or(|value| value.to_text().is_some_and(|text| is_present(&text))) {
                 return Ok(());
             }
-            let feature = if *name == "event_scheduler" { "scheduled events: " } else { "" };
-            return Err(Error::Unsupported { what: format!("{feature}SET GLOBAL {name}") });
+
+            let (_, key) = tuning.ok_or_else(|| Error::Unsupported { what: format!("SET GLOBAL {name}") })?;
+            let remedy = key.map_or_else(String::new, |key| format!("; the setting {key} changes it"));
+            self.warn(
+                1235,
+                format!("SET GLOBAL {name} has no effect, and its value stays {present}{remedy}"),
+            );
+            return Ok(());
         }
 
         let (before, mut after) = (self.fresh(), self.fresh());
@@ -110,21 +139,28 @@ impl Vars {
 
         let name = if *name == "tx_isolation" { "transaction_isolation" } else { name };
         let key = CONFIGURED_GLOBALS.iter().find(|(variable, _)| *variable == name).map(|(_, key)| key);
-        if key.is_none() && name != "long_query_time" {
+        if key.is_none() && !NODE_GLOBALS.contains(&name) {
             return match is_changed {
                 true => Err(Error::Unsupported { what: format!("SET GLOBAL {name}") }),
                 false => Ok(()),
             };
         }
 
-        self.globals.put(name, value.map(|_| after.value(entry)));
-        if let Some(key) = key.filter(|_| is_changed) {
-            let message = format!(
-                "{name} has this value only for new sessions on {}, until that node restarts; \
-                 the setting {key} holds for the whole cluster",
-                self.slot
+        // Only values that differ from the configured ones are kept, so that nodes can be compared by them.
+        self.globals.put(name, None);
+        if value.is_some() && self.fresh().value(entry) != after.value(entry) {
+            self.globals.put(name, Some(after.value(entry)));
+        }
+        if is_changed && name != "long_query_time" {
+            let remedy = key
+                .map_or_else(String::new, |key| format!("; the setting {key} holds for the whole cluster"));
+            let slot = self.slot;
+            self.warn(
+                1105,
+                format!(
+                    "{name} has this value only for new sessions on {slot}, until that node restarts{remedy}"
+                ),
             );
-            self.state.warnings.push(Warning { level: "Warning", code: 1105, message });
         }
         Ok(())
     }

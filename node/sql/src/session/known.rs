@@ -102,6 +102,7 @@ pub static KNOWN: &[Known] = &[
     Known("innodb_page_size", Fixed, Is("16384")),
     Known("innodb_read_only", Fixed, Flag(false)),
     Known("innodb_snapshot_isolation", Free, Flag(true)),
+    Known("innodb_stats_auto_recalc", Fixed, Flag(false)),
     Known("innodb_stats_on_metadata", Fixed, Flag(false)),
     Known("innodb_stats_persistent", Fixed, Flag(false)),
     Known("innodb_strict_mode", Free, Flag(true)),

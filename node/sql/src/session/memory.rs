@@ -1,7 +1,7 @@
 //! What a session holds of its node's memory, and the check that a statement may go on to hold more.
 //!
 //! Operators ask the budget themselves as they grow (`execute/held.rs`). Transactions and temporary tables are checked
-//! here, after each slice. A write that does not fit while old versions are being freed is undone, waits, and runs again.
+//! here, after each slice. A statement that meets a passing shortage is undone, waits, and runs again.
 
 use super::{Flow, Job, Phase, Progress, Session};
 use crate::local::Local;
@@ -23,6 +23,14 @@ const MUCH_BYTES: u64 = 64 << 20;
 const AWAITED_PARTS: u64 = 64;
 /// A statement that waits for memory checks it at this interval.
 const CHECK_EVERY: Duration = Duration::from_millis(20);
+
+/// A lack of memory that a statement waits for.
+pub(super) enum Shortage {
+    /// The statement needs little, and tries again after a moment.
+    Small,
+    /// It tries again when old versions have been freed.
+    OldVersions,
+}
 
 /// Refuses a change that `grows` the data while the node's measured memory is nearly used up.
 pub(crate) fn admit_growth(budget: &Budget, grows: impl FnOnce() -> bool) -> Result<(), Error> {
@@ -74,7 +82,7 @@ impl Session {
             // Half of a transaction's memory is needed only at its commit, so the gauge does not show it yet.
             let listed = local.queues.transactions().map(|(_, txn)| txn.memory_bytes).sum::<u64>();
             let others = listed.saturating_sub(written);
-            if written > budget.part(TRANSACTION_PARTS) || !budget.admits(written / 2 + others / 4) {
+            if written > budget.part(TRANSACTION_PARTS) || !self.vars.held.admits(written / 2 + others / 4) {
                 self.admitted[0] = was_written;
                 let message = budget.refusal("The transaction", WRITE_FEWER);
                 return Err(Error::Sql { code: 1105, state: "HY000", message });
@@ -89,26 +97,48 @@ impl Session {
         Ok(())
     }
 
-    /// Returns whether the statement was refused for the rows that it writes or holds, and much memory is about to be freed.
-    pub(super) fn may_wait_for_memory(
-        &self,
-        working: &Working,
+    /// Lets a statement that was refused for memory wait, if that is worth it. Otherwise gives the statement back.
+    pub(super) fn await_memory(
+        &mut self,
+        job: &mut Job,
+        working: Box<Working>,
         error: &Error,
         store: &Store,
         now: Mono,
-    ) -> bool {
-        !working.is_told && self.may_pass(error, working.lacks_memory_since, store, now)
+    ) -> ControlFlow<Flow, Box<Working>> {
+        match self.shortage(error, working.lacks_memory_since, store, now).filter(|_| !working.is_told) {
+            None => ControlFlow::Continue(working),
+            Some(Shortage::OldVersions) => {
+                ControlFlow::Break(self.wait_for_memory(job, working, store.old_bytes(), now))
+            }
+            Some(Shortage::Small) => {
+                let _undone = self.wait_for_memory(job, working, u64::MAX, now);
+                ControlFlow::Break(Flow::Return(Progress::Wait(now + CHECK_EVERY)))
+            }
+        }
     }
 
-    /// Returns whether the error is for want of memory that is about to be freed. `since` is the start of the first wait.
-    pub(super) fn may_pass(&self, error: &Error, since: Option<Mono>, store: &Store, now: Mono) -> bool {
-        let budget = self.vars.held.budget();
-        let is_worth_it = match error {
+    /// The shortage behind an error, if it is likely to pass. `since` is the start of the first wait.
+    pub(super) fn shortage(
+        &self,
+        error: &Error,
+        since: Option<Mono>,
+        store: &Store,
+        now: Mono,
+    ) -> Option<Shortage> {
+        let (budget, waited) = (self.vars.held.budget(), now.since(since.unwrap_or(now)));
+        let is_small =
+            self.vars.held.take_refused().is_some_and(|bytes| budget.is_worth_waiting(bytes, waited))
+                && waited < self.vars.lock_wait()
+                && !zoo::on(Bug::SmallWriteRefused);
+
+        let has_old_versions = match error {
+            Error::Sql { code: 1038 | 1041 | 1105, .. } if is_small => return Some(Shortage::Small),
             Error::Sql { code: 1105 | 1038, .. } => store.old_bytes() >= budget.part(AWAITED_PARTS),
             Error::Sql { code: FULL, .. } => budget.is_exhausted(),
             _ => false,
         };
-        is_worth_it && self.expects_memory(since, now)
+        (has_old_versions && self.expects_memory(since, now)).then_some(Shortage::OldVersions)
     }
 
     /// All waits of one statement together end after `innodb_lock_wait_timeout`.

@@ -109,7 +109,7 @@ impl SqlMode {
     /// Reads names with commas between them. ANSI and TRADITIONAL bring the modes that they stand for.
     pub fn parse(text: &str) -> Result<SqlMode, Error> {
         let mut all = SqlMode(0);
-        for name in text.split(',').map(str::trim).filter(|name| !name.is_empty()) {
+        for name in text.split(',').map(str::trim).filter(|name| !matches!(*name, "" | "0")) {
             let upper = name.to_ascii_uppercase();
             if MISSING.contains(&upper.as_str()) {
                 return Err(Error::Unsupported { what: format!("sql_mode {upper}") });

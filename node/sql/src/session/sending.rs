@@ -7,8 +7,9 @@ use super::action::Action;
 use super::memory::{admit_growth, admit_unless_forced};
 use super::work::WaitsFor;
 use super::{Context, Flow, Job, Phase, Progress, Session};
+use crate::execute::held::Held;
 use plait_base::rare::{self, Site};
-use plait_base::{Budget, Bytes, Mono, Seqno, Sizing};
+use plait_base::{Bytes, Mono, Seqno, Sizing};
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, Op, Store, Txn, Verdict};
 
@@ -87,8 +88,8 @@ impl Session {
         if since.is_none() && txn.has_writes() && rare::forced(Site::CommitAwaitsMemory) {
             return self.commit_later(job, txn, then, since, now);
         }
-        match job.send(&txn, store, self.vars.held.budget()) {
-            Err(error) if self.may_pass(&error, since, store, now) => {
+        match job.send(&txn, store, &self.vars.held) {
+            Err(error) if self.shortage(&error, since, store, now).is_some() => {
                 self.commit_later(job, txn, then, since, now)
             }
             Err(error) => Flow::Fail(error),
@@ -123,7 +124,8 @@ fn commit_again(then: Option<Action>) -> Phase {
 
 impl Job {
     /// The first operation of a commit; `None` if the transaction needs none.
-    pub(super) fn send(&mut self, txn: &Txn, store: &Store, budget: &Budget) -> Result<Option<Bytes>, Error> {
+    pub(super) fn send(&mut self, txn: &Txn, store: &Store, held: &Held) -> Result<Option<Bytes>, Error> {
+        let budget = held.budget();
         admit_growth(budget, || txn.growth() > 0)?;
         let Some(set) = txn.write_set(store) else { return Ok(None) };
         admit_unless_forced(Site::CommitRefused)?;
@@ -139,7 +141,7 @@ impl Job {
             return Err(Error::TooLarge { what, got, max });
         }
         let is_modest = got <= budget.modest_bytes();
-        if !is_modest && (got > budget.part(OPERATION_PARTS) || !budget.admits(got * OPERATION_COPIES)) {
+        if !is_modest && (got > budget.part(OPERATION_PARTS) || !held.admits(got * OPERATION_COPIES)) {
             let message = budget.refusal("The commit", "Write smaller rows");
             return Err(Error::Sql { code: 1105, state: "HY000", message });
         }

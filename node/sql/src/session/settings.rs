@@ -130,7 +130,11 @@ pub(crate) fn apply(setting: &Setting, value: Option<Datum<'_>>, vars: &mut Vars
 }
 
 /// The value of an expression in a SET that also sets variables of the system.
-fn evaluate(value: &Expression, vars: &mut Vars, ctx: &Context<'_>) -> Result<Datum<'static>, Error> {
+pub(super) fn evaluate(
+    value: &Expression,
+    vars: &mut Vars,
+    ctx: &Context<'_>,
+) -> Result<Datum<'static>, Error> {
     // No client can write this name.
     const RESULT: &str = "";
     let parsed = Parsed::new(Syntax::of(What::Values(

@@ -14,9 +14,10 @@ use crate::program::Locals;
 use crate::request::{Client, Prepared};
 use crate::risks::watch::Watch;
 use crate::session::globals::Globals;
+use crate::session::kill::Kill;
 use crate::session::state::SessionState;
 use crate::session::temporary::Temporary;
-use crate::session::{Context, named};
+use crate::session::{Context, collations, named};
 use crate::show::information_schema;
 use crate::statement::prepared::PreparedStatements;
 use crate::users::access::Access;
@@ -84,6 +85,10 @@ pub struct Vars {
     pub(crate) globals: Globals,
     /// True if a database was selected, and no reply has said so yet.
     pub(super) has_selected: bool,
+    /// True once a statement on the system tables of another server was passed over.
+    pub(crate) has_passed_over: bool,
+    /// The KILLs that the session's caller has yet to carry out.
+    pub(super) kills: Vec<Kill>,
     pub(crate) counts: Counts,
     pub(crate) watch: Watch,
 }
@@ -117,6 +122,8 @@ impl Vars {
             held: Held::default(),
             globals: Globals::default(),
             has_selected: false,
+            has_passed_over: false,
+            kills: Vec::new(),
             counts: Counts::default(),
             watch: Watch::default(),
         }
@@ -134,6 +141,8 @@ pub fn is_reserved(database: &str) -> bool {
 impl Vars {
     /// Applies the settings of a client that takes over the session.
     pub fn attach(&mut self, client: Client, store: &Store, ctx: &Context<'_>) -> Result<(), Error> {
+        collations::of_login(client.handshake_collation)?;
+
         let database = client.database.clone();
         self.client = client;
         *self = self.fresh();
@@ -183,6 +192,15 @@ impl Vars {
         }
     }
 
+    pub fn warn(&mut self, code: u16, message: String) {
+        self.state.warnings.push(Warning { level: "Warning", code, message });
+    }
+
+    /// Returns whether the selected database is that of the accounts.
+    pub fn is_in_mysql(&self) -> bool {
+        self.database.as_ref().is_some_and(|name| information_schema::is_mysql(self, name))
+    }
+
     /// Records an error for `SHOW WARNINGS`.
     pub fn failed(&mut self, error: &Error) {
         self.state.warnings =
@@ -223,6 +241,10 @@ impl Vars {
         if database != self.home && is_reserved(database) {
             return Err(match database.eq_ignore_ascii_case(information_schema::NAME) {
                 true => self.denied(database),
+                // MySQL 8 lacks it too. The mysqldump of 9.7 asks for it, and expects this error.
+                false if table.name == "column_masking_policy" => {
+                    Error::NoTable { table: self.stored_name(database, &table.name) }
+                }
                 false => Error::Unsupported { what: format!("the tables of {database}") },
             });
         }

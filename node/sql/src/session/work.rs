@@ -149,9 +149,10 @@ impl Session {
         if !matches!(turn, Turn::Done(Err(_)))
             && let Err(error) = self.admit_memory(&working, local)
         {
-            if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) {
-                return self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono);
-            }
+            let working = match self.await_memory(job, working, &error, store, ctx.now.mono) {
+                ControlFlow::Continue(working) => working,
+                ControlFlow::Break(flow) => return flow,
+            };
             if let Some(txn) = working.own.as_ref().or(self.txn.as_ref()) {
                 watch::if_large(txn, Some(job.text()), &mut self.vars);
             }
@@ -196,10 +197,14 @@ impl Session {
                 let _restarted = self.again(job, working, WaitsFor::Nothing);
                 Flow::Return(Progress::Wait(until))
             }
-            Turn::Done(Err(error @ Error::Sql { code: 1038, .. }))
-                if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) =>
-            {
-                self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono)
+            Turn::Done(Err(error @ Error::Sql { code: 1038 | 1041, .. })) => {
+                match self.await_memory(job, working, &error, store, ctx.now.mono) {
+                    ControlFlow::Continue(mut working) => {
+                        working.before.keep_variables(&self.vars);
+                        self.failed(job, working, error, store)
+                    }
+                    ControlFlow::Break(flow) => flow,
+                }
             }
             Turn::Done(Err(error)) if !error.retry() => {
                 working.before.keep_variables(&self.vars);
@@ -395,13 +400,13 @@ impl Session {
             return self.failed(job, working, error, store);
         }
         lock_gaps(allow_local_inserts(own, store, local, ctx), local, ctx);
-        match job.send(own, store, self.vars.held.budget()) {
+        match job.send(own, store, &self.vars.held) {
             Ok(None) => self.finished(job, working, ctx),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
-            Err(error) if self.may_wait_for_memory(&working, &error, store, ctx.now.mono) => {
-                self.wait_for_memory(job, working, store.old_bytes(), ctx.now.mono)
-            }
-            Err(error) => self.failed(job, working, error, store),
+            Err(error) => match self.await_memory(job, working, &error, store, ctx.now.mono) {
+                ControlFlow::Continue(working) => self.failed(job, working, error, store),
+                ControlFlow::Break(flow) => flow,
+            },
         }
     }
 

@@ -12,7 +12,7 @@ pub const SHORT_CHARS: usize = 100;
 
 /// The counters of the node, or with `global` false those of the session where it has its own.
 pub fn status(global: bool, vars: &Vars, ctx: &Context<'_>) -> Vec<(String, String)> {
-    let Others { processes, mut counts, traffic } = (ctx.others)();
+    let Others { processes, mut counts, traffic, prepared_statements } = (ctx.others)();
     counts.add(&vars.counts);
     let running = processes.iter().filter(|process| process.state.is_some()).count() as u64 + 1;
     let of_node = [
@@ -20,6 +20,7 @@ pub fn status(global: bool, vars: &Vars, ctx: &Context<'_>) -> Vec<(String, Stri
         ("Aborted_clients", traffic.aborted_clients),
         ("Max_used_connections", traffic.max_used_connections),
         ("Connections", traffic.connections),
+        ("Prepared_stmt_count", (prepared_statements + vars.prepared_statements.count()) as u64),
         ("Threads_running", running),
     ];
     // The door does not count these for each session.

@@ -235,7 +235,7 @@ static ACCOUNTS: &[Table] = &[
     Table("mysql.user", accounts::USER, AtOnce(accounts::user)),
 ];
 
-/// Returns whether this is the database of the accounts. It can be selected, but is not listed, so dumps leave it out.
+/// Returns whether this is the database of the accounts. Its tables can be read, and dumps leave them out.
 pub fn is_mysql(vars: &Vars, database: &str) -> bool {
     database == "mysql" && vars.home != database
 }

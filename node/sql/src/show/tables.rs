@@ -30,12 +30,13 @@ pub fn names(
     full: bool,
     pattern: Option<&str>,
 ) -> Result<Answer, Error> {
+    let is_dump = it.vars.client.program != crate::ClientProgram::Other;
     let database = it.vars.database_or_selected(database)?;
     let mut rows: Vec<_> =
         it.tables_of(Some(database))?.iter().map(|table| row![&table.name, kind(table)]).collect();
     if database.eq_ignore_ascii_case(information_schema::NAME) {
         rows.extend(information_schema::names().map(|name| row![name, "SYSTEM VIEW"]));
-    } else if information_schema::is_mysql(it.vars, database) {
+    } else if information_schema::is_mysql(it.vars, database) && !is_dump {
         rows.extend(information_schema::names_of_mysql().map(|name| row![name, "SYSTEM VIEW"]));
     }
     let first = format!(
@@ -84,6 +85,13 @@ pub fn status(
 
 /// `SHOW CREATE TABLE` or `SHOW CREATE VIEW`. If `view` is set, the name must refer to a view.
 pub fn create(it: &mut Catalogue<'_>, table: &TableRef, view: bool) -> Result<Answer, Error> {
+    // mariadb-dump asks for these two whenever it is given `mysql`. Its dump creates them only where they are missing.
+    let is_log = ["general_log", "slow_log"].contains(&table.name.as_str());
+    if is_log && table.database.is_none() && it.vars.is_in_mysql() && !view {
+        let made = format!("CREATE TABLE `{}` (`entry` text NOT NULL)", table.name);
+        return Ok(Answer::of(&["Table", "Create Table"], [row![&table.name, made]]));
+    }
+
     let Listed { name, info, .. } = find(it, table)?;
     if info.is_view() {
         it.vars.may_use(Privilege::SHOW_VIEW, table)?;

@@ -74,18 +74,14 @@ pub fn privileges(it: &Catalogue<'_>, cells: fn(&Level) -> Option<Vec<Value>>) -
 /// The answer to [`Request::Account`](crate::Request::Account).
 pub fn login(it: &Catalogue<'_>, user: &str, address: &str) -> Answer {
     let one = |(account, found): (Account, users::User)| {
-        let mut row = row![
-            account.host,
-            i64::from(found.locked),
-            i64::from(found.rights.on(None, None).has(Privilege::SUPER))
-        ];
+        let mut row = row![account.host, i64::from(found.locked)];
         row.extend([Value::Bytes(found.hashes), Value::Int(found.needs_tls.into())]);
         row
     };
     let mut answer = Answer::of(
-        &["host", "#locked", "#super", "hashes", "#ssl"],
+        &["host", "#locked", "hashes", "#ssl"],
         users::for_login(it.store, user, address).map(one),
     );
-    answer.heads[3].kind = ColumnType::Bytes { bytes_max: 52 };
+    answer.heads[2].kind = ColumnType::Bytes { bytes_max: 52 };
     answer
 }

@@ -74,6 +74,10 @@ impl PreparedStatements {
         32 * self.bytes as u64
     }
 
+    pub fn count(&self) -> usize {
+        self.by_number.len()
+    }
+
     pub fn add(&mut self, prepared: PreparedStatement) -> Result<u32, Error> {
         if self.by_number.len() >= PREPARED_MAX || self.bytes + prepared.bytes > PREPARED_BYTES_MAX {
             let message = format!(

@@ -1,12 +1,13 @@
 //! Hands the rows of a query to whoever asked for them: the client, variables, a cursor, or a procedure.
 
+use crate::bind::tree::From;
 use crate::bind::write::Effect;
 use crate::execute::eval::{held, values};
 use crate::execute::held::{Kept, Packed, pack};
 use crate::execute::{Cursor, Cx, Stop, open};
-use crate::expr::Expr;
+use crate::expr::{ColumnId, Expr};
 use crate::function::cast::with_scale;
-use crate::parse::syntax::Receiver;
+use crate::parse::syntax::{Receiver, Variable};
 use crate::plan::Query;
 use crate::program::{Activation, assign};
 use crate::statement::run::Ended;
@@ -27,6 +28,8 @@ pub struct Reading {
     told: bool,
     /// The rows for any other receiver.
     held: Packed,
+    /// The row from which the values for several variables were made.
+    first_source: Vec<Value>,
 }
 
 /// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them, and a
@@ -61,16 +64,18 @@ impl Reading {
             part_bytes,
             told: false,
             held,
+            first_source: Vec::new(),
         }
     }
 
     pub fn resume(
         &mut self,
         effect: &Effect,
-        items: &[Expr],
+        query: &Query,
         cx: &mut Cx<'_, '_>,
         row: &mut [Value],
     ) -> Result<Ended, Stop> {
+        let items = &query.items[..];
         let (heads, receiver) = match effect {
             Effect::Query { heads, receiver } => (&heads[..], Some(receiver)),
             _ => (&[][..], None),
@@ -81,6 +86,8 @@ impl Reading {
                 Some(Receiver::Client) => self.send(heads, items, cx, row)?,
                 Some(Receiver::Nobody) => drop(cx.attempt(|cx| values(items, row, cx))?),
                 Some(Receiver::Variables(_)) if self.count == 1 => {
+                    // As in MySQL, the variables keep the first row.
+                    self.deliver(effect, query, cx)?;
                     return Err(Error::Sql {
                         code: 1172,
                         state: "42000",
@@ -92,6 +99,9 @@ impl Reading {
                     let made: Vec<Value> =
                         cx.attempt(|cx| values(items, row, cx))?.into_iter().map(held).collect();
                     cx.checks.reads(self.held.push(&made)?);
+                    if matches!(receiver, Some(Receiver::Variables(variables)) if variables.len() > 1) {
+                        self.first_source = row.to_vec();
+                    }
                 }
             }
             (self.pending, self.count) = (false, self.count + 1);
@@ -106,7 +116,7 @@ impl Reading {
         if receiver == Some(&Receiver::Client) {
             return Ok(Ended::Whole(StepResult::Rows(self.part(heads))));
         }
-        self.deliver(effect, items, cx)?;
+        self.deliver(effect, query, cx)?;
         Ok(Ended::Whole(StepResult::Done(Done {
             affected: self.held.len().min(1) as u64,
             ..Done::default()
@@ -147,8 +157,32 @@ impl Reading {
         Rows { columns, rows: std::mem::replace(&mut self.rows, RowList::new(heads.len())) }
     }
 
+    /// Puts a variable's new value into the source row. Returns its column there, if the query reads that variable.
+    fn follow_assignment(&mut self, variable: &Variable, query: &Query, cx: &Cx<'_, '_>) -> Option<ColumnId> {
+        let Variable::Local(local) = *variable else { return None };
+        let input =
+            query.frame.inputs.iter().find(|input| matches!(input.from, From::Local(at) if at == local))?;
+        self.first_source.get_mut(input.column)?.clone_from(&cx.env.vars.locals.values[local]);
+        Some(input.column)
+    }
+
+    /// The value of an item that reads a variable which INTO has just `changed`. MySQL assigns from left to right.
+    fn after_assignments(
+        &self,
+        item: &Expr,
+        changed: &[ColumnId],
+        cx: &Cx<'_, '_>,
+    ) -> Result<Option<Value>, Error> {
+        let reads_changed = item.any(&mut |part| part.as_column().is_some_and(|id| changed.contains(&id)));
+        if !reads_changed || item.reaches_out() {
+            return Ok(None);
+        }
+        Ok(Some(held(item.pure(&self.first_source, cx.checks)?)))
+    }
+
     /// Gives the rows to a receiver other than the client.
-    fn deliver(&mut self, effect: &Effect, items: &[Expr], cx: &mut Cx<'_, '_>) -> Result<(), Error> {
+    fn deliver(&mut self, effect: &Effect, query: &Query, cx: &mut Cx<'_, '_>) -> Result<(), Error> {
+        let items = &query.items;
         let width = items.len();
         let kinds = items.iter().map(|item| item.ty.kind);
         let mut first = vec![Value::Null; width];
@@ -160,8 +194,17 @@ impl Reading {
                 cx.checks.warn("Warning", 1329, "No data - zero rows fetched, selected, or processed".into());
             }
             Effect::Query { receiver: Receiver::Variables(variables), .. } => {
-                for ((variable, value), kind) in variables.iter().zip(&first).zip(kinds) {
-                    assign(variable, Datum::of(value), kind, cx.checks, cx.env.vars)?;
+                let mut changed = Vec::new();
+                for ((variable, value), item) in variables.iter().zip(&first).zip(items) {
+                    let newer = self.after_assignments(item, &changed, cx)?;
+                    assign(
+                        variable,
+                        Datum::of(newer.as_ref().unwrap_or(value)),
+                        item.ty.kind,
+                        cx.checks,
+                        cx.env.vars,
+                    )?;
+                    changed.extend(self.follow_assignment(variable, query, cx));
                 }
             }
             Effect::Query { receiver: Receiver::Cursor(at), .. } => {

@@ -138,7 +138,7 @@ impl Run {
             _ => State::Reading(Reading::new(query, self.part_bytes, cx)),
         });
         let result = match (state, effect, &self.parsed.syntax.what) {
-            (State::Reading(reading), ..) => match reading.resume(effect, &query.items, cx, row)? {
+            (State::Reading(reading), ..) => match reading.resume(effect, query, cx, row)? {
                 Ended::Whole(result) => result,
                 part => return Ok(part),
             },

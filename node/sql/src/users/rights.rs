@@ -51,7 +51,7 @@ privileges! {
     22 "CREATE ROUTINE" Database CREATE_ROUTINE,
     23 "ALTER ROUTINE" Database ALTER_ROUTINE,
     24 "CREATE USER" Server CREATE_USER,
-    25 "EVENT" Database,
+    25 "EVENT" Database EVENT,
     26 "TRIGGER" Table TRIGGER,
 }
 

@@ -36,6 +36,16 @@ pub fn planned(it: &mut Planner<'_>, statement: &UserStatement) -> Result<Option
         UserStatement::Revoke(grant) => changes.revoke(grant)?,
     }
     let Changes { it, users, .. } = changes;
+    if let UserStatement::Create { options: Options { has_limits: true, .. }, .. }
+    | UserStatement::Alter { options: Options { has_limits: true, .. }, .. }
+    | UserStatement::Grant(Grant { has_limits: true, .. }) = statement
+    {
+        it.vars.warn(
+            1235,
+            "the account's limits are passed over: Plait does not count its connections or statements".into(),
+        );
+    }
+
     let change = |(account, user): (Account, Option<User>)| {
         let name = object(&account);
         Change { before: it.txn.object(it.store, &name), after: user.as_ref().map(User::encode), name }

@@ -249,7 +249,7 @@ fn write_without_memory(begin: &str, write: &str, end: &str) -> (u16, i64) {
         "freed" => USED.set(0),
         "timed out" => now.mono = now.mono + std::time::Duration::from_secs(51),
         "killed" => session.interrupt(),
-        _ => {}
+        _ => now.mono = now.mono + plait_base::budget::SHORTAGE_PATIENCE,
     }
     budget.set_freeing(matches!(end, "timed out" | "killed"));
     let reply = match cluster.nodes[0].run_as(&mut session, 1, now) {

@@ -45,6 +45,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::SavepointKeepsRewrite
         | Bug::AlterForgetsValues
         | Bug::MemoryWaitKeepsWrites
+        | Bug::SmallWriteRefused
         | Bug::WaiterTakenForVictim
         | Bug::GetLockDoesNotWait
         | Bug::TableWaiterForgotten

@@ -19,7 +19,7 @@ pub struct Login {
     /// The client's connection attributes (`_client_name`, `program_name`, …), in the order sent.
     pub attributes: Vec<(String, String)>,
     /// Number of the client's character set and collation.
-    pub charset: u8,
+    pub charset: u16,
     /// True if the affected-row count includes all matched rows, even unchanged rows.
     pub found_rows: bool,
     /// True if the client may send several statements in one query.
@@ -117,7 +117,7 @@ pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES], secured: bool) -> Resu
         return Err(Error::OldClient);
     }
     let _packet_bytes_max = fields.u32().ok_or_else(cut)?;
-    let charset = fields.u8().ok_or_else(cut)?;
+    let charset = fields.u8().ok_or_else(cut)?.into();
     fields.raw(23).ok_or_else(cut)?;
     if claimed & cap::SSL != 0 && !secured {
         return Err(Error::Handshake { why: "it speaks of TLS, which this port did not offer or begin" });
@@ -155,7 +155,7 @@ pub fn change(body: &[u8], caps: u32, salt: &[u8; SALT_BYTES]) -> Result<Asked, 
     let len = fields.u8().ok_or_else(cut)?;
     let answer = fields.raw(len.into()).ok_or_else(cut)?;
     let database = Some(fields.zero_or_end());
-    let charset = fields.u16().map_or(charset::UTF8MB4, |number| number as u8);
+    let charset = fields.u16().unwrap_or(charset::UTF8MB4.into());
     let plugin =
         (caps & cap::PLUGIN_AUTH != 0 && !fields.0.is_empty()).then(|| fields.zero_or_end().to_vec());
     let attributes = if caps & cap::CONNECT_ATTRS != 0 { attributes(fields) } else { Vec::new() };

@@ -243,6 +243,8 @@ pub(super) fn definition(out: &mut Vec<u8>, column: &Column, default: Option<Cel
     // MySQL marks only computed numbers as binary.
     let stored_number = column.origin.is_some() && flags & column::NUM != 0;
     let flags = if stored_number { flags & !column::BINARY } else { flags };
+    // The client's library adds this flag.
+    let flags = flags & !column::NUM;
     counted(out, b"def");
     counted(out, column.schema.as_bytes());
     counted(out, column.table.as_bytes());

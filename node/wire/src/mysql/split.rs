@@ -355,12 +355,16 @@ impl Splitter {
                 return Err(refusal("is not allowed after the line that enables the sandbox mode"));
             }
             Action::Source if self.is_inside() => return Err(refusal("stands inside a statement")),
-            Action::Source => match argument.trim_ascii() {
-                [] => return Err(refusal("needs the name of a file")),
-                [b'\'', file @ .., b'\''] | [b'"', file @ .., b'"'] | file => {
-                    ended.push(Item::Source { line, file: file.to_vec() });
+            // A file's name may look like a comment.
+            Action::Source => {
+                match argument.trim_ascii().strip_suffix(&self.delimiter[..]).unwrap_or(argument).trim_ascii()
+                {
+                    [] => return Err(refusal("needs the name of a file")),
+                    [b'\'', file @ .., b'\''] | [b'"', file @ .., b'"'] | file => {
+                        ended.push(Item::Source { line, file: file.to_vec() });
+                    }
                 }
-            },
+            }
             Action::Clear => self.clear(),
             Action::Go => ended.extend(self.take()),
             Action::Quit => self.has_quit = true,

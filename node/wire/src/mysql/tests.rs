@@ -292,7 +292,7 @@ fn rows_end_with_eof_or_with_an_ok_in_its_place() {
     assert!(list.iter().zip(1..).all(|((seq, _), want)| *seq == want));
     assert_eq!(list[0].1, [2]);
     assert_eq!(&list[1].1[..17], b"\x03def\x04shop\x01t\x01u\x01n\x01m");
-    assert_eq!(&list[1].1[17..], [12, 63, 0, 20, 0, 0, 0, 8, 0, 0x80, 0, 0, 0]);
+    assert_eq!(&list[1].1[17..], [12, 63, 0, 20, 0, 0, 0, 8, 0, 0, 0, 0, 0]);
     assert_eq!(&list[2].1[10..], [12, 45, 0, 40, 0, 0, 0, 0xfd, 0, 0, 0, 0, 0]);
     assert_eq!(list[3].1, [0xfe, 0, 0, 1, 0]);
     assert_eq!(list[4].1, b"\x04-120\x01x");

@@ -8,6 +8,7 @@ use super::rows::Answer;
 use super::session::SessionState;
 use super::waits::locked_tables;
 use crate::model::{Causes, RequestId};
+use plait_base::budget::SHORTAGE_PATIENCE;
 use plait_sql::Error;
 use plait_store::{FIRST_READ, named};
 
@@ -167,6 +168,10 @@ impl SqlModel {
                 has_local_holder() || causes.has_waited(GRANT_MS) && (has_holder() || causes.outage)
             }
             Error::Sql { code: INTERRUPTED, .. } => session.is_killed || causes.low_memory,
+            // The model's writes are small, so they must have waited.
+            Error::Sql { code: 1105, message, .. } if message.contains("needs more memory") => {
+                causes.low_memory && causes.has_waited(SHORTAGE_PATIENCE.as_millis() as u64)
+            }
             Error::Sql { code: 1038 | 1041 | 1105, .. } => causes.low_memory,
             Error::Sql { code: 1114, .. } => causes.low_memory || causes.low_disk,
             _ => false,

@@ -39,6 +39,11 @@ const COMMANDS: &[(&str, Coverage)] = &[
     ("Show", Drawn("SHOW ")),
     ("Upkeep", Drawn("ANALYZE TABLE")),
     ("Flush", Drawn("FLUSH TABLES")),
+    ("Event", Left("it only warns, and changes nothing")),
+    (
+        "Kill",
+        Left("only clients of MySQL's protocol have numbers; its effects are drawn as interrupts and closes"),
+    ),
     ("Set", Drawn("SET autocommit")),
     ("Transaction", Drawn("START TRANSACTION")),
     ("Use", Drawn("USE ")),

@@ -46,6 +46,10 @@ pub(crate) fn open_file(path: &Path) -> io::Result<File> {
 /// Finds the file of a `source`. The client looks in the working directory only, which in MariaDB's image is the one above
 /// the init files.
 fn find_source(name: &Path, script: Option<&Path>) -> PathBuf {
+    if let (Ok(rest), Some(home)) = (name.strip_prefix("~"), std::env::home_dir()) {
+        return home.join(rest);
+    }
+
     let directories = script.into_iter().flat_map(|script| script.ancestors().skip(1).take(2));
     let mut places = [name.to_owned()].into_iter().chain(directories.map(|directory| directory.join(name)));
     places.find(|path| path.exists()).unwrap_or_else(|| name.to_owned())

@@ -2,37 +2,60 @@
 
 use super::{file, first_line};
 
+use plait_base::system_tables;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::real;
 use plait_control::service::SqlSession;
-use plait_library::{Answer, Error, Shell};
+use plait_library::{Answer, Error, Rows, Shell, Warning};
 use plait_wire::mysql::literal;
 use plait_wire::mysql::split::Statement;
 
 pub(super) enum Session {
     Plait(Shell),
-    MySql(real::sql::Session),
+    MySql(real::sql::Session, Dump),
+}
+
+/// Passes over the system tables in a dump, as Plait's own store does. They would replace a real server's accounts.
+#[derive(Default)]
+pub(super) struct Dump {
+    is_in_mysql: bool,
+    has_warned: bool,
+}
+
+impl Dump {
+    fn pass_over(&mut self, statement: &[u8]) -> Option<Answer> {
+        if !system_tables::is_passed_over(statement, self.is_in_mysql) {
+            return None;
+        }
+
+        let warning =
+            Warning { level: "Warning".to_owned(), code: 1235, message: system_tables::WARNING.to_owned() };
+        let mut answer = Answer::default();
+        answer.results.push(Rows::default());
+        answer.warnings.extend((!std::mem::replace(&mut self.has_warned, true)).then_some(warning));
+        Some(answer)
+    }
 }
 
 impl Session {
     pub async fn open(session: SqlSession) -> Result<Session, Error> {
         match session {
             SqlSession::Grpc(session) => Shell::open(session).await.map(Session::Plait),
-            SqlSession::MySql(session) => Ok(Session::MySql(session)),
+            SqlSession::MySql(session) => Ok(Session::MySql(session, Dump::default())),
         }
     }
 
     pub fn gone(&self) -> bool {
         match self {
             Session::Plait(shell) => shell.gone(),
-            Session::MySql(session) => session.gone(),
+            Session::MySql(session, _) => session.gone(),
         }
     }
 
     pub fn may_be_in_transaction(&self) -> bool {
         match self {
             Session::Plait(shell) => shell.in_transaction(),
-            Session::MySql(session) => session.may_be_in_transaction(),
+            Session::MySql(session, _) => session.may_be_in_transaction(),
         }
     }
 
@@ -40,7 +63,16 @@ impl Session {
     pub async fn run(&mut self, statement: Statement, is_decoded: bool) -> Res<Result<Answer, Error>> {
         match self {
             Session::Plait(shell) => run_on_plait(shell, statement, is_decoded).await,
-            Session::MySql(session) => run_over_mysql(session, &statement.bytes, is_decoded).await,
+            Session::MySql(session, dump) => {
+                if let Some(answer) = dump.pass_over(&statement.bytes) {
+                    return Ok(Ok(answer));
+                }
+
+                let answer = run_over_mysql(session, &statement.bytes, is_decoded).await?;
+                let selection = system_tables::selects_mysql(&statement.bytes).filter(|_| answer.is_ok());
+                dump.is_in_mysql = selection.unwrap_or(dump.is_in_mysql);
+                Ok(answer)
+            }
         }
     }
 }

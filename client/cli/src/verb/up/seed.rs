@@ -22,6 +22,7 @@ const REFUSED: [&str; 5] = [".sql.xz", ".sql.zst", ".tar.gz", ".tar.xz", ".tar.z
 const WARNINGS_SHOWN_MAX: u64 = 10;
 /// The error for a row whose parent is missing.
 const NO_PARENT: u32 = 1452;
+const NO_TABLE: u32 = 1146;
 const STRIDE: &str =
     "the files have got generated ids in steps of three (1, 4, 7), and their rows may count on 1, 2, 3";
 const STRIDE_REMEDY: &str = "--init-ids consecutive, or PLAIT_INIT_IDS=consecutive";
@@ -92,6 +93,13 @@ impl Seed {
         files.extend(self.more_files.iter().cloned());
         if files.is_empty() && self.statements.is_empty() && self.birth.settings.is_empty() {
             return Ok(());
+        }
+
+        let is_set = |name: &&str| self.shell_variables.is_none() && std::env::var_os(name).is_some();
+        if let Some(name) = ["MARIADB_DATABASE", "MYSQL_DATABASE"].into_iter().find(is_set) {
+            ctx.say.note(&format!(
+                "only the image reads {name}; the files begin in the database of --set sql.database=NAME"
+            ));
         }
 
         init::if_new(&ctx.control(), options, &self.birth, async |place| {
@@ -191,6 +199,9 @@ impl Loader<'_> {
         if self.has_strided_ids && fail.why.contains(&NO_PARENT.to_string()) {
             fail.why = format!("{}; {STRIDE}", fail.why);
             fail.next = vec![format!("give the files the ids of a single server: {STRIDE_REMEDY}")];
+        } else if fail.why.contains(&NO_TABLE.to_string()) && self.seed.shell_variables.is_none() {
+            fail = fail
+                .next("each file begins in the cluster's database; to name that: --set sql.database=NAME");
         }
         fail
     }

@@ -331,7 +331,7 @@ async fn copy_checks(
                 format!("not equal just now: {why}"),
                 Some(ctx.command("wait --for equal")),
             ),
-            Comparison::Differ(finding) => put(Mark::Bad, name, finding.found, finding.next),
+            Comparison::Differ(finding, _) => put(Mark::Bad, name, finding.found, finding.next),
         }
     }
 }

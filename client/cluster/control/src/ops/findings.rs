@@ -10,6 +10,7 @@ use crate::slot::Slot;
 use crate::text::{self, counted};
 use plait_proto::status::MOUNT_LOST;
 use serde::Serialize;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A disk with less free space counts as full: the log needs this much for its next two segments.
 const FREE_BYTES_MIN: u64 = 16 << 20;
@@ -89,6 +90,31 @@ pub fn promises(accounts: &[Account], of: fn(&NodeStatus) -> &Option<String>) ->
         [(promise, _)] => vec![promise.to_string()],
         _ => different.iter().map(|(promise, nodes)| format!("on {}: {promise}", nodes.join(", "))).collect(),
     }
+}
+
+/// A finding for each default of new sessions that is not the same on all nodes. Each node comes with the values that it
+/// names, and has the configured ones for the others.
+pub(crate) fn of_defaults(nodes: &[(Slot, BTreeMap<String, String>)]) -> Vec<Finding> {
+    let of_variable = |name: &String| {
+        let shown = |values: &BTreeMap<String, String>| {
+            values
+                .get(name)
+                .map_or_else(|| "as configured".to_owned(), |value| format!("'{}'", value.escape_debug()))
+        };
+        let each: Vec<String> =
+            nodes.iter().map(|(slot, values)| format!("{} on {slot}", shown(values))).collect();
+
+        nodes.iter().any(|(_, values)| values.get(name) != nodes[0].1.get(name)).then(|| Finding {
+            about: "sql",
+            serious: false,
+            found: format!("New sessions get another {name} after a failover: it is {}.", each.join(", ")),
+            next: Some(format!(
+                "undo SET GLOBAL {name}, or send it to each node; it holds until that node restarts"
+            )),
+        })
+    };
+    let names: BTreeSet<&String> = nodes.iter().flat_map(|(_, values)| values.keys()).collect();
+    names.into_iter().filter_map(of_variable).collect()
 }
 
 /// The setting that weakens the promises most, or `default`.

@@ -226,7 +226,9 @@ impl Evidence {
             Comparison::Open(why) => {
                 self.notes.push(format!("Not checked: whether the nodes have the same rows ({why})."))
             }
-            Comparison::Differ(finding) => self.others.push(Risk::new(Rule::Engine, None, 0, finding.found)),
+            Comparison::Differ(finding, _) => {
+                self.others.push(Risk::new(Rule::Engine, None, 0, finding.found))
+            }
         }
         Ok(())
     }

@@ -615,8 +615,14 @@ fn genesis(place: &Place) -> Res<()> {
             output.map_err(|e| Fail::unfit(format!("can't run {}", node.display()), e.to_string()))?;
         if !output.status.success() || place.is_empty(slot) {
             let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-            let code = if output.status.code() == Some(2) { Code::Usage } else { Code::Unfit };
-            return Err(Fail::new(code, format!("{slot} did not get its identity"), why)
+            if output.status.code() == Some(2) {
+                let why = why
+                    .replace("plait-node: ", "")
+                    .replace(&format!("{}: ", place.node_config(slot).display()), "");
+                return Err(Fail::usage("a setting is wrong", why)
+                    .next("correct it, or the option that stands for it"));
+            }
+            return Err(Fail::new(Code::Unfit, format!("{slot} did not get its identity"), why)
                 .next(format!("look at {}", place.node_config(slot).display())));
         }
     }

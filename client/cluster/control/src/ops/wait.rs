@@ -167,7 +167,7 @@ async fn equal(ctx: &Context, states: &States) -> Res<Result<Vec<String>, String
         match provider.compare(ctx, states).await? {
             Comparison::Equal(what) => compared.push(what + &states.left_out(provider.service())),
             Comparison::Open(why) => return Ok(Err(why)),
-            Comparison::Differ(finding) => {
+            Comparison::Differ(finding, _) => {
                 return Err(Fail { code: Code::Invalid, ..finding.fail("the copies are not equal") });
             }
         }

@@ -8,8 +8,10 @@ use crate::context::Context;
 use crate::fail::{Finding, Res};
 use crate::health::{Attempt, Probe, States};
 use crate::home::Place;
+use crate::ops::findings::of_defaults;
 use crate::ports::Block;
 use crate::real::Service;
+use crate::real::health::{DEFAULTS, Report};
 use crate::real::sql::Session;
 use crate::slot::Slot;
 use crate::supervise::Role;
@@ -55,6 +57,21 @@ fn restart(ctx: &Context, slot: Slot) -> String {
         ctx.command(&format!("kill {slot}/galera")),
         ctx.command(&format!("start {slot}/galera"))
     )
+}
+
+/// Galera commits nothing while a change of a definition runs. So if that waits for a session which writes, neither ends.
+fn blocked_definition(ctx: &Context, report: &Report) -> Option<Finding> {
+    let blocked = |slot: Slot| Some((slot, report.nodes[slot.at()].blocked_definition()?));
+    let (slot, statement) = Slot::ALL.into_iter().find_map(blocked)?;
+
+    let found = format!(
+        "Writes wait: on {slot}, a change of a definition ({statement}) waits for a session that has locked tables. \
+         Galera commits nothing before that change, so this is a deadlock if the session writes."
+    );
+    Some(finding(
+        found,
+        format!("let that session unlock its tables, or end a deadlock by a restart: {}", restart(ctx, slot)),
+    ))
 }
 
 async fn rows(session: &mut Session, statements: &str) -> Result<Vec<Vec<Value>>, Error> {
@@ -122,6 +139,10 @@ impl Provider for Galera {
 
     async fn suspect(&self, attempt: &Attempt<'_>) -> Option<Finding> {
         let report = attempt.states.report(Service::Sql)?;
+        if blocked_definition(attempt.ctx, report).is_some() {
+            return None;
+        }
+
         let oldest_work = async |slot: Slot| {
             let mut session = attempt.log_in(Some(slot)).await.ok()?;
             let work = rows(&mut session, OLDEST_WORK).await;
@@ -200,13 +221,14 @@ impl Provider for Galera {
 
     fn findings(&self, ctx: &Context, states: &States) -> Vec<Finding> {
         let Some(report) = states.report(Service::Sql) else { return Vec::new() };
-        let mut findings = Vec::new();
+        let mut findings = Vec::from_iter(blocked_definition(ctx, report));
 
         let queue =
             |slot: &Slot| report.nodes[slot.at()].number("wsrep_local_recv_queue").unwrap_or_default();
         let is_held =
             report.nodes.iter().any(|it| it.holds_writes && it.fact("wsrep_flow_control_active") == "true");
-        if let Some(slot) = Slot::ALL.into_iter().max_by_key(queue).filter(|_| is_held) {
+        if let Some(slot) = Slot::ALL.into_iter().max_by_key(queue).filter(|_| is_held && findings.is_empty())
+        {
             let found = format!(
                 "Flow control holds all writes back: {slot} has {} to apply.",
                 text::counted(queue(&slot), "write set")
@@ -244,6 +266,15 @@ impl Provider for Galera {
                 format!("begin again from the newest copy: {}", ctx.command("bootstrap")),
             ));
         }
+
+        let defaults = |slot: Slot| {
+            let facts =
+                report.nodes[slot.at()].facts.iter().filter(|(name, _)| DEFAULTS.contains(&name.as_str()));
+            let values: BTreeMap<String, String> =
+                facts.map(|(name, value)| (name.clone(), value.clone())).collect();
+            (!values.is_empty()).then_some((slot, values))
+        };
+        findings.extend(of_defaults(&Vec::from_iter(Slot::ALL.into_iter().filter_map(defaults))));
         findings
     }
 
@@ -278,7 +309,7 @@ impl Provider for Galera {
                 "look for tables and ALTERs that Galera has not replicated, or give the rows of {slot} up: {}",
                 refill(ctx, slot)
             );
-            Ok(Comparison::Differ(finding(found, next)))
+            Ok(Comparison::Differ(finding(found, next), Some(slot)))
         };
         Ok(compare.await.unwrap_or_else(Comparison::Open))
     }

@@ -1,6 +1,8 @@
 //! GlusterFS as the shared files.
 
-use super::{Access, Comparison, Files, Provider, caught_up, odd_one};
+mod bricks;
+
+use super::{Access, Comparison, Files, Provider, caught_up, refill};
 use crate::context::Context;
 use crate::fail::{Fail, Finding, Res};
 use crate::health::{Attempt, Probe, States};
@@ -8,45 +10,27 @@ use crate::home::Place;
 use crate::real::health::Health;
 use crate::real::{self, Service};
 use crate::slot::Slot;
+use crate::text;
+use bricks::Differences;
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::path::PathBuf;
+use std::time::Duration;
 use tonic::async_trait;
+
+/// A write reaches all bricks within this time, at a timing scale of 1.
+const WRITE_MAX: Duration = Duration::from_secs(1);
+/// Number of files that a finding names.
+const NAMED_MAX: usize = 5;
 
 pub(super) struct Gluster;
 
-/// Adds the names, contents and link targets below a directory of a brick to a hash, without GlusterFS's own records.
-fn hash_tree(dir: &Path, hash: &mut blake3::Hasher) -> io::Result<()> {
-    let mut entries = fs::read_dir(dir)?.collect::<io::Result<Vec<_>>>()?;
-    entries.retain(|entry| !entry.file_name().as_bytes().starts_with(b".glusterfs"));
-    entries.sort_by_key(fs::DirEntry::file_name);
-
-    for entry in entries {
-        let (path, kind) = (entry.path(), entry.file_type()?);
-        hash.update(entry.file_name().as_bytes()).update(b"/");
-        if kind.is_dir() {
-            hash_tree(&path, hash)?;
-        } else if kind.is_symlink() {
-            hash.update(fs::read_link(&path)?.as_os_str().as_bytes());
-        } else if kind.is_file() {
-            hash.update_reader(fs::File::open(&path)?)?;
-        }
-        hash.update(b"\0");
-    }
-    Ok(())
-}
-
-fn hash_bricks(place: &Place, slots: &[Slot]) -> Result<Vec<(Slot, blake3::Hash)>, String> {
-    let one = |slot: &Slot| {
-        let mut hash = blake3::Hasher::new();
-        hash_tree(&real::gluster_brick(place, *slot), &mut hash)
-            .map_err(|error| format!("the brick of {slot} was not read: {error}"))?;
-        Ok((*slot, hash.finalize()))
-    };
-    slots.iter().map(one).collect()
+async fn differences(place: &Place, slots: &[Slot]) -> Result<Differences, String> {
+    let (place, slots) = (place.clone(), slots.to_vec());
+    tokio::task::spawn_blocking(move || bricks::differences(&place, &slots))
+        .await
+        .expect("reading does not panic")
 }
 
 #[async_trait]
@@ -86,24 +70,37 @@ impl Provider for Gluster {
     fn findings(&self, _: &Context, states: &States) -> Vec<Finding> {
         let is_held =
             states.report(Service::Files).is_some_and(|report| report.nodes.iter().any(|it| it.holds_writes));
-        let found =
-            "A mount of GlusterFS waits for a silent brick. It gives that brick up after 42 s.".to_owned();
+        let found = "A mount of GlusterFS waits for a silent brick. It gives that brick up after 42 to 84 s."
+            .to_owned();
         is_held.then_some(Finding { about: "files", serious: true, found, next: None }).into_iter().collect()
     }
 
     async fn compare(&self, ctx: &Context, states: &States) -> Res<Comparison> {
         let compare = async {
-            let (place, slots) = (ctx.place.clone(), caught_up(ctx, states, Service::Files).await?);
-            let hashes = tokio::task::spawn_blocking(move || hash_bricks(&place, &slots))
-                .await
-                .expect("reading does not panic")?;
-            match odd_one(&hashes) {
-                None => Ok(Comparison::Equal("the contents of all files".to_owned())),
-                // A write or a healing may be under way.
-                Some(slot) => {
-                    Err(format!("the files in the brick of {slot} differ from those in another one"))
-                }
-            }
+            let slots = caught_up(ctx, states, Service::Files).await?;
+            let mut differing = differences(&ctx.place, &slots).await?;
+            let Some(moving) = differing.keys().next().cloned() else {
+                return Ok(Comparison::Equal("the contents of all files".to_owned()));
+            };
+
+            // A write may be under way. So a difference counts only if it stays, and no brick knows of anything to heal.
+            tokio::time::sleep(WRITE_MAX * crate::cluster::timing_scale(&ctx.place, slots[0])).await;
+            let again = differences(&ctx.place, &caught_up(ctx, states, Service::Files).await?).await?;
+            differing.retain(|path, copies| again.get(path) == Some(copies));
+            let slot = bricks::oddest(&differing).ok_or(format!("{moving:?} is being written"))?;
+
+            let named: Vec<String> =
+                differing.keys().take(NAMED_MAX).map(|path| format!("{path:?}")).collect();
+            let found = format!(
+                "The brick of {slot} differs from another one in {}, which GlusterFS does not heal: {}.",
+                text::counted(differing.len() as u64, "file"),
+                named.join(", ")
+            );
+            let next = Some(format!(
+                "give the files of {slot} up, and copy those of the others: {}",
+                refill(ctx, slot)
+            ));
+            Ok(Comparison::Differ(Finding { about: "files", serious: true, found, next }, Some(slot)))
         };
         Ok(compare.await.unwrap_or_else(Comparison::Open))
     }

@@ -196,7 +196,9 @@ impl Provider for Store {
             budget::exhausted(ctx, &states.accounts).or_else(|| budget::short(ctx, &states.accounts)),
             budget::old_reader(&states.accounts),
         ];
-        broken_chain(ctx, states).into_iter().chain(memory.into_iter().flatten()).collect()
+        let globals = |account: &Account| Some((account.slot, account.status()?.sql_globals.clone()));
+        let defaults = findings::of_defaults(&Vec::from_iter(states.accounts.iter().filter_map(globals)));
+        broken_chain(ctx, states).into_iter().chain(memory.into_iter().flatten()).chain(defaults).collect()
     }
 
     fn promises(&self, states: &States) -> Vec<String> {
@@ -207,7 +209,7 @@ impl Provider for Store {
         let head = |it: &NodeStatus| ((it.seqno, it.chain.clone()), format!("at {}", it.seqno));
         Ok(broken_chain(ctx, states).map_or_else(
             || compare_figure(states, head, "the hash chains of all rows written"),
-            Comparison::Differ,
+            |finding| Comparison::Differ(finding, None),
         ))
     }
 }

@@ -63,6 +63,23 @@ impl Provider for Redis {
         resp::probe(attempt, resp::door(attempt, node), used_bytes).await
     }
 
+    fn dead_end(&self, ctx: &Context, states: &States, slot: Slot) -> Option<Finding> {
+        let report = states.report(Service::Cache)?;
+        let primary = primary(report).filter(|primary| report.nodes[primary.at()].drops_replicas())?;
+        (slot != primary && !report.nodes[slot.at()].serves).then(|| Finding {
+            about: "cache",
+            serious: true,
+            found: format!(
+                "Redis on {primary} drops its replicas again and again: the writes during a full sync exceed its \
+                 client-output-buffer-limit for replicas."
+            ),
+            next: Some(format!(
+                "write less, or raise that limit: {}",
+                ctx.command(r#"cache CONFIG SET client-output-buffer-limit "replica 0 0 0""#)
+            )),
+        })
+    }
+
     fn delay(&self, ctx: &Context, states: &States, slot: Slot) -> Option<Finding> {
         let is_busy = states.report(Service::Cache)?.nodes[slot.at()].text.starts_with("BUSY");
         is_busy.then(|| Finding {
@@ -139,12 +156,15 @@ impl Provider for Redis {
             let replicas = slots.iter().filter(|other| (**other == slot) != is_primary);
             let next = replicas.map(|replica| super::refill(ctx, *replica)).collect::<Vec<_>>().join(" && ");
             let found = format!("The keys of Redis on {slot} differ from those on another node.");
-            Ok(Comparison::Differ(Finding {
-                about: "cache",
-                serious: true,
-                found,
-                next: Some(format!("copy those of the primary again: {next}")),
-            }))
+            Ok(Comparison::Differ(
+                Finding {
+                    about: "cache",
+                    serious: true,
+                    found,
+                    next: Some(format!("copy those of the primary again: {next}")),
+                },
+                Some(slot),
+            ))
         };
         Ok(compare.await.unwrap_or_else(Comparison::Open))
     }

@@ -2,10 +2,10 @@
 
 use super::config::{self, KEEPER, SOCKET};
 use super::joining::Joining;
-use crate::health::Health;
+use crate::health::{BLOCKED_DEFINITION, Health};
 use crate::keeper::Keeper;
 use mysql_async::prelude::Queryable;
-use mysql_async::{Conn, OptsBuilder};
+use mysql_async::{Conn, OptsBuilder, Row};
 use plait_supervisor::events::Trouble;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -19,9 +19,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 const ASK_MAX: Duration = Duration::from_secs(2);
 /// Flow control counts as holding the writes once it has let nothing commit for this long.
 const HELD_MIN: Duration = Duration::from_secs(1);
-/// The settings on which Galera's promises depend, and those that refuse clients.
+/// The settings on which Galera's promises depend, those that refuse clients, and those with which sessions begin.
 const SETTINGS: &str = "SHOW GLOBAL VARIABLES WHERE variable_name IN ('innodb_flush_log_at_trx_commit', \
-    'innodb_snapshot_isolation', 'wsrep_sync_wait', 'wsrep_desync', 'wsrep_on', 'wsrep_reject_queries')";
+    'innodb_snapshot_isolation', 'wsrep_sync_wait', 'wsrep_desync', 'wsrep_on', 'wsrep_reject_queries', \
+    'sql_mode', 'time_zone', 'transaction_isolation', 'tx_isolation')";
 /// A user's `my.cnf` may have other defaults.
 const SESSION: &str = "SET wsrep_sync_wait = 0, sql_mode = '', wsrep_OSU_method = TOI, autocommit = 1, tx_read_only = 0, \
     max_statement_time = 0, sql_select_limit = 18446744073709551615, sql_big_selects = 1, max_session_mem_used = 1 << 40";
@@ -49,6 +50,21 @@ pub struct Watch {
     /// True until a server that has begun the cluster has made the users.
     pub lacks_accounts: Cell<bool>,
     holds_writes: Cell<bool>,
+    blocked_definition: RefCell<Option<String>>,
+}
+
+/// A row of the process list, if it is a change of a definition that has waited for a second for another session's lock.
+fn as_blocked_definition(process: &Row) -> Option<String> {
+    const CHANGES: [&str; 6] = ["ALTER", "CREATE", "DROP", "OPTIMIZE", "RENAME", "TRUNCATE"];
+
+    let text = |column: &str| process.get_opt::<Option<String>, _>(column)?.ok()?;
+    let seconds = process.get_opt::<u64, _>("Time")?.ok()?;
+    let statement = plait_base::shape::outline(&text("Info")?);
+    let is_change = CHANGES
+        .iter()
+        .any(|verb| statement.get(..verb.len()).is_some_and(|it| it.eq_ignore_ascii_case(verb)));
+
+    (is_change && seconds >= 1 && text("State")?.ends_with("metadata lock")).then_some(statement)
 }
 
 fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
@@ -60,7 +76,12 @@ fn health(facts: BTreeMap<String, String>, holds_writes: bool) -> Health {
     let rejects = fact("wsrep_reject_queries").starts_with("ALL");
     let holds_writes = holds_writes && fact("wsrep_flow_control_active") != "false";
     let (state, component) = (fact("wsrep_local_state_comment"), fact("wsrep_cluster_status"));
-    let (is_primary, flow) = (component == "Primary", if holds_writes { ", flow control" } else { "" });
+    let is_primary = component == "Primary";
+    let flow = match (facts.contains_key(BLOCKED_DEFINITION), holds_writes) {
+        (true, _) => ", a change of a definition waits for a lock",
+        (false, true) => ", flow control",
+        (false, false) => "",
+    };
     Health {
         serves: is_primary && state == "Synced" && fact("wsrep_ready") == "ON" && !rejects,
         is_primary,
@@ -76,6 +97,8 @@ fn trouble(before: &Health, now: &Health) -> Trouble {
     let was_outside = before.fact("wsrep_cluster_status") == "non-Primary";
     if now.is_inconsistent() {
         Trouble::Inconsistent
+    } else if now.blocked_definition().is_some() {
+        Trouble::BlockedDefinition
     } else if now.holds_writes {
         Trouble::FlowControl
     } else if !now.is_primary {
@@ -89,9 +112,17 @@ fn trouble(before: &Health, now: &Health) -> Trouble {
 
 impl Watch {
     pub fn new(keeper: Rc<Keeper>, secret: String) -> Watch {
-        let (lacks_accounts, holds_writes) = Default::default();
+        let (lacks_accounts, holds_writes, blocked_definition) = Default::default();
         let phase = RefCell::new(Some("starts".to_owned()));
-        Watch { keeper, secret, connection: Mutex::default(), phase, lacks_accounts, holds_writes }
+        Watch {
+            keeper,
+            secret,
+            connection: Mutex::default(),
+            phase,
+            lacks_accounts,
+            holds_writes,
+            blocked_definition,
+        }
     }
 
     /// Says what the server does before it answers.
@@ -121,7 +152,17 @@ impl Watch {
         rows.retain(|(name, _)| FACTS.contains(&name.as_str()));
         rows.extend(connection.query::<(String, String), _>(SETTINGS).await?);
         *kept = Some(connection);
+
+        rows.extend(self.blocked_definition.borrow().clone().map(|it| (BLOCKED_DEFINITION.to_owned(), it)));
         Ok(rows.into_iter().collect())
+    }
+
+    async fn find_blocked_definition(&self) -> Option<String> {
+        let mut kept = self.connection.lock().await;
+        let mut connection = kept.take()?;
+        let processes: Vec<Row> = connection.query("SHOW PROCESSLIST").await.ok()?;
+        *kept = Some(connection);
+        processes.iter().find_map(as_blocked_definition)
     }
 
     pub async fn look(&self) -> Health {
@@ -160,7 +201,13 @@ impl Watch {
         self.keeper.end_in_order();
         let mut told = Health::default();
         let mut progress = (None, Instant::now());
+        let mut listed_at = Instant::now();
         loop {
+            if listed_at.elapsed() >= HELD_MIN {
+                let found = timeout(ASK_MAX * self.keeper.scale, self.find_blocked_definition()).await;
+                self.blocked_definition.replace(found.ok().flatten());
+                listed_at = Instant::now();
+            }
             if self.lacks_accounts.get() {
                 let made =
                     self.make_accounts().await.inspect_err(|error| eprintln!("plait: no users yet: {error}"));

@@ -2,7 +2,8 @@
 //! of the node's server and Sentinel.
 
 use super::config::{Chosen, SERVICE};
-use crate::health::Health;
+use super::overflow;
+use crate::health::{DROPS_REPLICAS, Health};
 use crate::keeper::{self, Keeper};
 use crate::network::{address, slot_at};
 use plait_library::resp::{Answer, AsyncConnection};
@@ -109,7 +110,15 @@ async fn ask(keeper: &Keeper, door: &Door, words: &[&str]) -> Option<String> {
 async fn look(keeper: Rc<Keeper>, told: Rc<Cell<Trouble>>) -> Health {
     let quorum = ["SENTINEL", "CKQUORUM", SERVICE];
     let (info, quorum) = tokio::join!(ask(&keeper, &REPLICA, &["INFO"]), ask(&keeper, &SENTINEL, &quorum));
-    let health = health(keeper.slot, Chosen::now(&keeper.place).primary, info.as_deref(), quorum.as_deref());
+    let mut health =
+        health(keeper.slot, Chosen::now(&keeper.place).primary, info.as_deref(), quorum.as_deref());
+    if health.is_primary && overflow::is_repeated(&keeper.place, keeper.slot) {
+        if info.as_deref().is_some_and(|info| info.matches("state=online").count() >= 2) {
+            overflow::forget(&keeper.place, keeper.slot);
+        } else {
+            health.facts.insert(DROPS_REPLICAS.to_owned(), true.to_string());
+        }
+    }
 
     let (trouble, text) = match info {
         None => return health,
@@ -119,6 +128,11 @@ async fn look(keeper: Rc<Keeper>, told: Rc<Cell<Trouble>>) -> Health {
         Some(_) if health.is_primary && health.is_out_of_memory() => {
             (Trouble::OutOfMemory, "has reached maxmemory, and refuses writes")
         }
+        Some(_) if health.drops_replicas() => (
+            Trouble::ReplicaOverflow,
+            "drops its replicas again and again, at its client-output-buffer-limit",
+        ),
+        Some(_) if told.get() == Trouble::ReplicaOverflow => (Trouble::None, "no longer drops its replicas"),
         Some(_) => (Trouble::None, "takes commands again"),
     };
     if trouble != told.get() {

@@ -68,6 +68,7 @@ impl Outbox {
 /// the bytes that the next one must get first.
 pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     port: &Port,
+    door: plait_replica::cache::Door,
     stream: S,
     from: SocketAddr,
     place: &Place,
@@ -77,7 +78,7 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     let waiting = Arc::new(AtomicUsize::new(0));
     let to =
         Outbox { to, waiting: Arc::clone(&waiting), end: place.end(), budget: port.doors.budget.clone() };
-    let input = CacheInput::Open { door: port.kind, address: from.to_string(), local: port.local.clone() };
+    let input = CacheInput::Open { door, address: from.to_string(), local: port.local.clone() };
     let (reader, writer) = tokio::io::split(stream);
     let mut talk = Talk {
         port,

@@ -12,7 +12,6 @@ struct Account {
     host: Option<String>,
     password: Stored,
     locked: bool,
-    may_kill: bool,
     needs_tls: bool,
 }
 
@@ -20,13 +19,8 @@ impl Account {
     /// Reads the answer to [`store::Request::Account`].
     fn of(reply: &store::Reply) -> Option<Account> {
         let Some(StepResult::Rows(found)) = reply.results.first() else { return None };
-        let [
-            Value::Text(host),
-            Value::Int(locked),
-            Value::Int(may_kill),
-            Value::Bytes(hashes),
-            Value::Int(needs_tls),
-        ] = &found.rows.values().pop()?[..]
+        let [Value::Text(host), Value::Int(locked), Value::Bytes(hashes), Value::Int(needs_tls)] =
+            &found.rows.values().pop()?[..]
         else {
             return None;
         };
@@ -34,13 +28,7 @@ impl Account {
             Some((old, new)) => Some((*old, new.try_into().ok()?)),
             None => None,
         };
-        Some(Account {
-            host: Some(host.clone()),
-            password,
-            locked: *locked == 1,
-            may_kill: *may_kill == 1,
-            needs_tls: *needs_tls == 1,
-        })
+        Some(Account { host: Some(host.clone()), password, locked: *locked == 1, needs_tls: *needs_tls == 1 })
     }
 }
 
@@ -52,13 +40,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
 
         self.shared.brake.pause().await;
         let account = match self.shared.users.get(&login.user) {
-            Some(password) => Ok(Some(Account {
-                host: None,
-                password: *password,
-                locked: false,
-                may_kill: true,
-                needs_tls: false,
-            })),
+            Some(password) => {
+                Ok(Some(Account { host: None, password: *password, locked: false, needs_tls: false }))
+            }
             None => {
                 let request =
                     store::Request::Account { user: login.user.clone(), address: self.host.clone() };
@@ -105,8 +89,6 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         login: Login,
         account: Account,
     ) -> io::Result<Result<store::Reply, store::Error>> {
-        self.place.belongs_to(&login.user);
-        self.may_kill = account.may_kill;
         let users = self.shared.users.iter();
         self.client = store::Client {
             user: login.user,
@@ -116,12 +98,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 .filter_map(|(name, stored)| Some((name.clone(), stored.as_ref()?.0)))
                 .collect(),
             host: self.host.clone(),
+            program: store::ClientProgram::of(&login.attributes),
             database: login.database,
             keeps_database: false,
             home: self.shared.database.clone(),
             collation: self.shared.collation,
             globals: self.shared.globals.clone(),
-            handshake_collation: login.charset.into(),
+            handshake_collation: login.charset,
             packet_bytes_max: Some(self.shared.packet_bytes_max),
             connection: self.place.number(),
             found_rows: login.found_rows,

@@ -6,6 +6,7 @@ use crate::api::{Output, Reply, Ticket};
 use crate::node::Replica;
 use crate::pressure::QUEUE_PARTS;
 use plait_base::{Bytes, Digest, Mono, Now, Slot};
+use plait_files::zoo::{self, Bug};
 use plait_files::{Answer, Chunk, Errno};
 
 /// A peer's request is ignored while more bytes than this wait for that peer. It asks again.
@@ -121,6 +122,11 @@ impl Replica {
     pub(super) fn tend_fetching(&mut self, now: Now) {
         self.fail_waiting(|waiting| waiting.deadline <= now.mono);
         self.files.contents.missing.expire(now.mono);
+        for (peer, name) in self.files.contents.missing.repeat(now.mono) {
+            if !self.files.contents.has(&name) && !zoo::on(Bug::FetchNotRepeated) {
+                self.tell_about_chunk(peer, Message::Fetch { name });
+            }
+        }
         self.files.contents.hurry();
         self.fetch_missing(now);
     }

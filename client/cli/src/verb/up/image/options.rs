@@ -53,6 +53,12 @@ impl Options {
         let mut options = Options::default();
         let mut words = words.iter().peekable();
         while let Some(word) = words.next() {
+            // The server's only usual short option names the user as which it runs.
+            if let Some(user) = word.strip_prefix("-u") {
+                words.next_if(|_| user.is_empty());
+                options.notes.push("Plait lacks the option -u, so it has no effect".to_owned());
+                continue;
+            }
             let Some(option) = word.strip_prefix("--") else {
                 options.own.push(word.clone());
                 continue;
