@@ -25,12 +25,12 @@ RUN printf '%s\n' '[client]' 'protocol = tcp' >/etc/mysql/mariadb.conf.d/99-plai
 
 # Kubernetes needs a number, to see that it is not root. Any other uid finds the data in the same place.
 USER 1000
-ENV HOME=/mnt/plait LANG=C.UTF-8
+ENV HOME=/mnt/plait LANG=C.UTF-8 PLAIT_IN_IMAGE=1
 WORKDIR /mnt/plait
 VOLUME /mnt/plait
-EXPOSE 3306 6379 13300 13306 13307
+EXPOSE 3306 6379 13299 13300 13306 13307 13380
 # A cluster that has lost one node is still healthy.
 HEALTHCHECK --interval=5s --timeout=20s --start-period=10m CMD ["plait", "wait", "--for", "available", "--timeout", "10s"]
-# The supervisor may outlive `plait up`, so the first process must reap it.
-ENTRYPOINT ["tini", "--", "/usr/share/plait/container-start"]
+# The supervisor may outlive `plait up`, so the first process must reap it. With -s, tini does that under `--init` too.
+ENTRYPOINT ["tini", "-s", "--", "/usr/share/plait/container-start"]
 CMD ["/usr/share/plait/container-start"]

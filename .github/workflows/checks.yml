@@ -24,6 +24,17 @@ jobs:
       - run: cargo build-cluster && ./target/release/plait up && ./target/release/plait down
       - run: ./tests/run
 
+  # README's two commands, with the bash and the tools of macOS.
+  macos:
+    if: github.event_name != 'schedule'
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: cargo build-cluster && ./target/release/plait up && ./target/release/plait down
+      - run: /bin/bash ./tests/run
+
   # The tests of real services need Debian's packages, root, FUSE and network namespaces.
   all:
     strategy:

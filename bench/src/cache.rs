@@ -295,11 +295,7 @@ impl Side {
 
     /// The bytes that the three servers have written to disk since their starts.
     fn disk_bytes(&self) -> u64 {
-        let written = |process: &Process| {
-            let counters = std::fs::read_to_string(format!("/proc/{}/io", process.pid)).ok()?;
-            counters.lines().find_map(|line| line.strip_prefix("write_bytes: ")?.parse::<u64>().ok())
-        };
-        self.processes.iter().filter_map(written).sum()
+        self.processes.iter().filter_map(|process| plait_system::process::written_bytes(process.pid)).sum()
     }
 
     async fn run(&self, Case { test, bytes, keys, pipeline }: &Case<'_>, commands: u32) -> Res<Cost> {

@@ -1,14 +1,14 @@
 //! The processors of a node (`host.cores`). The node and the supervisor must choose the same ones.
 
-use rustix::thread::{CpuSet, sched_getaffinity, sched_setaffinity};
+use plait_system::machine;
 use std::io;
 
 /// The processors that a thread had before [`keep_to`].
-pub struct Before(Option<CpuSet>);
+pub struct Before(Option<Vec<usize>>);
 
 impl Before {
     pub fn restore(self) -> io::Result<()> {
-        self.0.map_or(Ok(()), |all| Ok(sched_setaffinity(None, &all)?))
+        self.0.map_or(Ok(()), |all| machine::keep_to(&all))
     }
 }
 
@@ -22,11 +22,9 @@ pub fn keep_to(node: usize, cores: usize) -> io::Result<Before> {
     if cores == 0 {
         return Ok(Before(None));
     }
-    let (before, mut chosen) = (sched_getaffinity(None)?, CpuSet::new());
-    let all: Vec<usize> = (0..CpuSet::MAX_CPU).filter(|cpu| before.is_set(*cpu)).collect();
-    choose(&all, node, cores.min(all.len())).for_each(|cpu| chosen.set(cpu));
-    sched_setaffinity(None, &chosen)?;
-    Ok(Before(Some(before)))
+    let all = machine::processors()?;
+    machine::keep_to(&Vec::from_iter(choose(&all, node, cores.min(all.len()))))?;
+    Ok(Before(Some(all)))
 }
 
 #[cfg(test)]

@@ -2,13 +2,14 @@
 //!
 //! The permissions of a socket's directory decide who can connect, so the directory must belong to the user
 //! and have mode 0700. The directory is opened and checked, and the socket is then bound or connected through
-//! the directory's file descriptor. So nobody can swap the directory after the check. This also allows paths
-//! longer than a socket address (108 bytes).
+//! a [`ShortPath`]. That allows paths longer than a socket address. On Linux, it also keeps anybody from swapping the
+//! directory after the check.
 
+use plait_system::file::ShortPath;
+use rustix::fs::{AtFlags, unlinkat};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tokio::net::{UnixListener, UnixStream};
@@ -31,6 +32,7 @@ fn me() -> u32 {
 #[derive(Debug)]
 struct Spot {
     dir: File,
+    parent: PathBuf,
     name: OsString,
 }
 
@@ -54,12 +56,13 @@ impl Spot {
             let mode = found.mode() & 0o777;
             return refused(format!("is open to other users (mode {mode:o}); close it with chmod 700"));
         }
-        Ok(Spot { dir, name: name.to_owned() })
+        Ok(Spot { dir, parent: parent.to_owned(), name: name.to_owned() })
     }
 
-    /// A short path to the socket. It is valid as long as `self` exists.
-    fn path(&self) -> PathBuf {
-        PathBuf::from(format!("/proc/self/fd/{}", self.dir.as_raw_fd())).join(&self.name)
+    /// A short path to the socket. It is valid as long as `self` and the second value exist.
+    fn path(&self) -> Result<(PathBuf, ShortPath)> {
+        let short = ShortPath::to(&self.dir, &self.parent)?;
+        Ok((short.path().join(&self.name), short))
     }
 }
 
@@ -74,7 +77,7 @@ pub struct Listener {
 /// this fails with [`ErrorKind::AddrInUse`].
 pub async fn listen(path: &Path) -> Result<Listener> {
     let spot = Spot::open(path, ENTER)?;
-    let at = spot.path();
+    let (at, _valid) = spot.path()?;
     let inner = match UnixListener::bind(&at) {
         Err(error) if error.kind() == ErrorKind::AddrInUse && is_left_over(&at).await => {
             std::fs::remove_file(&at)?;
@@ -98,8 +101,8 @@ impl Listener {
     pub async fn accept(&self) -> Result<UnixStream> {
         loop {
             let (stream, _) = self.inner.accept().await?;
-            let uid = stream.peer_cred()?.uid();
-            if uid == me() || uid == 0 {
+            // macOS does not name a peer that has already gone.
+            if stream.peer_cred().is_ok_and(|peer| [me(), 0].contains(&peer.uid())) {
                 return Ok(stream);
             }
         }
@@ -108,14 +111,15 @@ impl Listener {
 
 impl Drop for Listener {
     fn drop(&mut self) {
-        let _ = std::fs::remove_file(self.spot.path());
+        let _ = unlinkat(&self.spot.dir, &self.spot.name, AtFlags::empty());
     }
 }
 
 /// Connects to the socket at `path`.
 pub async fn connect(path: &Path) -> Result<UnixStream> {
     let spot = Spot::open(path, WRITE)?;
-    UnixStream::connect(spot.path()).await
+    let (at, _valid) = spot.path()?;
+    UnixStream::connect(at).await
 }
 
 /// Connects gRPC to the socket at `path`.
@@ -176,7 +180,8 @@ mod tests {
     async fn what_a_killed_process_left_is_replaced_and_another_file_is_not() {
         let home = Home::new("left");
         let spot = Spot::open(&home.socket(), ENTER).expect("it is ours alone");
-        drop(std::os::unix::net::UnixListener::bind(spot.path()).expect("a free name"));
+        let (at, _valid) = spot.path().expect("a short path");
+        drop(std::os::unix::net::UnixListener::bind(at).expect("a free name"));
         assert!(home.socket().exists());
         let listener = listen(&home.socket()).await.expect("nobody listens there");
         drop(listener);

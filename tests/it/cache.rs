@@ -174,7 +174,7 @@ fn no_replica_is_older_than_a_confirmed_write() {
             assert_eq!(copy.ask(&["GET", "n"]).ok(), Some(Answer::Bytes(n.clone().into_bytes())));
         }
     }
-    let refused = copies[0].ask(&["SET", "n", "x"]).expect("it answers");
+    let refused = copies[usize::from(cluster.leader() % 3)].ask(&["SET", "n", "x"]).expect("it answers");
     assert!(matches!(&refused, Answer::Error(why) if why.starts_with("READONLY")), "{refused:?}");
     cluster.note();
     cluster.down();

@@ -1,4 +1,5 @@
 //! End-to-end tests of properties that are visible only from outside. They check safety; `plait-bench` measures speed.
+#![cfg(target_os = "linux")]
 
 mod access;
 mod accounts;
@@ -38,6 +39,7 @@ mod mounts;
 mod operations;
 mod outcomes;
 mod paths;
+mod portable;
 mod posix;
 mod promises;
 mod readings;

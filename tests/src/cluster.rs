@@ -154,12 +154,9 @@ pub struct Process {
 
 impl Process {
     pub fn of(pid: u32) -> Option<Process> {
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // The program's name ends at the last parenthesis. After the name, the state is field 1 and the start time
-        // is field 20.
-        let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
-        let alive = *fields.first()? != "Z";
-        alive.then_some(Process { pid, started: fields.get(19)?.parse().ok()? })
+        plait_system::process::stat(pid)
+            .filter(|stat| stat.runs)
+            .map(|stat| Process { pid, started: stat.started })
     }
 
     pub fn alive(self) -> bool {

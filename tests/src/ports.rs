@@ -1,13 +1,11 @@
 //! Gives each test its own blocks of 100 ports, also if tests run in several processes.
 //!
-//! Free ports prove nothing, because those of a cluster that is down are free too. So a test holds an abstract Unix socket
-//! for each of its blocks. The kernel releases it when the test ends.
+//! Free ports prove nothing, because those of a cluster that is down are free too. So a test holds a UDP socket
+//! at the first port of each of its blocks. The kernel releases it when the test ends.
 
 use crate::turn::{Company, Turn};
 use crate::wait;
-use std::net::TcpListener;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixListener};
+use std::net::{TcpListener, UdpSocket};
 use std::time::Duration;
 
 const BLOCK: u16 = 100;
@@ -20,7 +18,7 @@ const WAIT_MAX: Duration = Duration::from_secs(900);
 pub struct Ports {
     /// The first port.
     pub base: u16,
-    _held: Vec<UnixListener>,
+    _held: Vec<UdpSocket>,
     _turn: Turn,
 }
 
@@ -28,10 +26,7 @@ impl Ports {
     /// Takes this number of adjacent blocks. It first waits for the test's turn, because a test with ports runs servers.
     pub fn take(blocks: u16) -> Ports {
         let turn = Turn::take(Company::Shared);
-        let hold = |base: u16| {
-            let name = SocketAddr::from_abstract_name(format!("plait-test-ports-{base}")).ok()?;
-            UnixListener::bind_addr(&name).ok().filter(|_| are_free(base))
-        };
+        let hold = |base: u16| UdpSocket::bind(("127.0.0.1", base)).ok().filter(|_| are_free(base));
         // Tests begin at different blocks, so that a block rests after its use.
         let (choices, first) = (COUNT - blocks + 1, (std::process::id() % 1000) as u16);
         let (base, held) =

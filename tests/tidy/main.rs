@@ -3,6 +3,7 @@
 //! Each test is named after its rule. If it fails, it lists every line that breaks the rule.
 
 mod links;
+mod systems;
 
 use plait_tests::tree::{Source, root, sources};
 use std::collections::BTreeSet;
@@ -310,10 +311,14 @@ fn crates_see_only_what_lies_below_them() {
         let may = MAY_SEE.iter().find(|(who, _)| *who == name).map_or(&[][..], |(_, may)| *may);
         let depends =
             names(&manifest, "dependencies").into_iter().chain(names(&manifest, "build-dependencies"));
-        for other in depends.filter(|other| other.starts_with("plait-") && !may.contains(&other.as_str())) {
+        let room = path.strip_suffix("/Cargo.toml");
+        // It lies below all crates that are not pure.
+        let is_allowed = |other: &str| {
+            may.contains(&other) || other == "plait-system" && !PURE.contains(&room.unwrap_or_default())
+        };
+        for other in depends.filter(|other| other.starts_with("plait-") && !is_allowed(other)) {
             found.push(format!("{path}: {name} imports {other}"));
         }
-        let room = path.strip_suffix("/Cargo.toml");
         if room.is_some_and(|room| PURE.contains(&room)) {
             let depends = names(&manifest, "dependencies");
             let impure = depends.iter().filter(|other| IMPURE_CRATES.contains(&other.as_str()));

@@ -25,17 +25,12 @@ const READS: usize = 9;
 async fn memory(ctx: &Ctx) -> Res<[i64; 3]> {
     let mut all = [0; 3];
     for node in talk::view(&ctx.place).await?.nodes {
-        let status = node.pid.and_then(|pid| fs::read_to_string(format!("/proc/{pid}/status")).ok());
-        let kib = status.and_then(|text| {
-            text.lines().find_map(|line| {
-                line.strip_prefix("RssAnon:")?.split_whitespace().next()?.parse::<i64>().ok()
-            })
-        });
+        let sizes = node.pid.and_then(plait_system::memory::sizes);
         let gone = || {
             Fail::state(format!("{} has no process", node.slot), "all three nodes must run")
                 .next(ctx.command("up"))
         };
-        all[node.slot.at()] = kib.ok_or_else(gone)? << 10;
+        all[node.slot.at()] = sizes.ok_or_else(gone)?.anonymous as i64;
     }
     Ok(all)
 }

@@ -39,8 +39,8 @@ impl Log {
     fn create(dir: &Path) -> io::Result<Log> {
         let path = dir.join(format!("floor-{}", std::process::id()));
         let mut plain = File::create(&path)?;
-        let open = |flags| File::options().write(true).custom_flags(flags).open(&path);
-        let file = open(libc::O_DSYNC | libc::O_DIRECT).or_else(|_| open(libc::O_DSYNC));
+        let through_cache = |_| File::options().write(true).custom_flags(libc::O_DSYNC).open(&path);
+        let file = plait_system::file::open_direct(&path, libc::O_DSYNC).or_else(through_cache);
         fs::remove_file(&path)?;
 
         plain.write_all(&vec![0; BLOCK_BYTES * BLOCKS as usize])?;
@@ -51,7 +51,8 @@ impl Log {
     fn append(&mut self) -> io::Result<()> {
         self.file.write_all_at(&self.block.0, self.appended % BLOCKS * BLOCK_BYTES as u64)?;
         self.appended += 1;
-        Ok(())
+        // On macOS, `O_DSYNC` does not reach the disk.
+        if plait_system::IS_LINUX { Ok(()) } else { self.file.sync_data() }
     }
 }
 

@@ -10,27 +10,15 @@ use plait_base::room::{Checkpointed, Place, Replicated};
 use plait_base::{BootEpoch, Bytes, Digest, Index, ProposalId, Room, Seqno, Slot, Term};
 use plait_files::op::{Change, Data, Op, Rename};
 use plait_files::{Answer, Chunk, Ino, Kind, Query, Time, Tree};
-use std::time::{Duration, Instant};
+use plait_system::clock::thread_cpu;
+use std::time::Duration;
 
 /// Files in each directory.
 const DIRECTORY: u64 = 1000;
 
-/// CPU time of this process, which other processes hardly affect. Falls back to elapsed time if the system
-/// does not provide CPU time.
-fn cpu(start: Instant) -> Duration {
-    let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
-    stat.split(' ')
-        .next()
-        .and_then(|ns| ns.parse().ok())
-        .map_or_else(|| start.elapsed(), Duration::from_nanos)
-}
-
 /// Resident bytes of this process.
 fn resident() -> u64 {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.unwrap_or_default() * 1024
+    plait_system::memory::sizes(std::process::id()).unwrap_or_default().resident
 }
 
 struct Node {
@@ -71,9 +59,8 @@ fn name(n: u64) -> Bytes {
 
 fn main() {
     let files: u64 = std::env::args().nth(1).map_or(1_000_000, |n| n.parse().expect("a number of files"));
-    let start = Instant::now();
     let per = |what: &str, began: Duration| {
-        println!("{what}: {:.2} µs", (cpu(start) - began).as_secs_f64() * 1e6 / files as f64);
+        println!("{what}: {:.2} µs", (thread_cpu() - began).as_secs_f64() * 1e6 / files as f64);
     };
     let (mut node, before) = (Node { tree: Tree::new(), seqno: 0 }, resident());
     let root = Ino(2);
@@ -81,11 +68,11 @@ fn main() {
         (0..files.div_ceil(DIRECTORY)).map(|n| node.create(root, name(n), Kind::Directory)).collect();
     let parent = |n: u64| directories[(n / DIRECTORY) as usize];
 
-    let began = cpu(start);
+    let began = thread_cpu();
     let inodes: Vec<Ino> = (0..files).map(|n| node.create(parent(n), name(n), Kind::File)).collect();
     per("create", began);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for (n, ino) in inodes.iter().enumerate() {
         let bytes = Bytes::copy_from_slice(&(n as u64).to_le_bytes());
         let chunk = Chunk { name: Digest::of(&[&bytes]), bytes: 8 };
@@ -96,28 +83,28 @@ fn main() {
     let memory = resident() - before - inodes.len() as u64 * 8;
     println!("memory: {} bytes a file", memory / files);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for n in 0..files {
         let (answer, _) = node.tree.ask(&Query::Lookup { parent: parent(n), name: name(n) });
         assert!(answer.is_ok());
     }
     per("lookup", began);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for ino in &inodes {
         let (answer, _) = node.tree.ask(&Query::Parts { ino: *ino, at: 0, bytes: 4096 });
         assert!(answer.is_ok());
     }
     per("parts", began);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for n in 0..files {
         let (from, to) = ((parent(n), name(n)), (parent(n), name(files + n)));
         node.change(Change::Rename { from, to, how: Rename::Replace });
     }
     per("rename", began);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for n in 0..files {
         node.change(Change::Unlink { parent: parent(n), name: name(files + n) });
     }

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicIsize, AtomicUsize, Ordering::Relaxed};
 mod arena;
 
 use libmimalloc_sys as mi;
+use plait_system::memory;
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
@@ -33,11 +34,6 @@ const HUGE: usize = 32 << 20;
 const PAGE: usize = 4 << 10;
 /// Size of the address range that mimalloc gets at the start: its own default.
 const ARENA: usize = 1 << 30;
-/// Free memory that a thread's heap may keep at its end, so that the buffer of a chunk is not mapped again each time.
-#[cfg(target_env = "gnu")]
-const KEPT: c_int = 3 << 19;
-/// `PR_THP_DISABLE_EXCEPT_ADVISED` in `linux/prctl.h`, since Linux 6.18.
-const EXCEPT_ADVISED: usize = 1 << 1;
 
 /// Under `ulimit`, this is the bound instead, and the C library maps all blocks above it. So each gives its space back.
 const LARGE_UNDER_LIMIT: usize = 80 << 10;
@@ -120,10 +116,7 @@ fn granted(block: *mut u8) -> *mut u8 {
 fn advised(block: *mut u8, size: usize) -> *mut u8 {
     let block = granted(block);
     if size >= HUGE {
-        // The advice covers the block's whole mapping, so that `mremap` can still move it.
-        let before = block.addr() % PAGE;
-        // SAFETY: this advice changes no content. If it fails, the block only has small pages.
-        unsafe { libc::madvise(block.wrapping_sub(before).cast(), before + size, libc::MADV_HUGEPAGE) };
+        memory::advise_huge_pages(block, size);
     }
     block
 }
@@ -205,15 +198,9 @@ unsafe impl GlobalAlloc for Allocator {
 
 /// Lets the process's memory follow its data. Call it first.
 pub fn configure() {
-    // A huge page stays resident for one small block, so an empty node would take five times its memory. An older
-    // Linux refuses the exception, and then no block has huge pages.
-    // SAFETY: the calls take only integers. If they fail, the node only needs more memory.
-    unsafe {
-        if libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, EXCEPT_ADVISED, 0_usize, 0_usize) != 0 {
-            libc::prctl(libc::PR_SET_THP_DISABLE, 1_usize, 0_usize, 0_usize, 0_usize);
-        }
-    }
-    match (limit(libc::RLIMIT_AS), limit(libc::RLIMIT_DATA)) {
+    // A huge page stays resident for one small block, so an empty node would take five times its memory.
+    memory::avoid_huge_pages();
+    match (memory::address_limit(), memory::data_limit()) {
         // mimalloc asks for huge pages in a range that it reserves by itself.
         (None, None) => _ = mi_reserve_os_memory(ARENA, true, false),
         (None, Some(bytes)) if arena::reserve(bytes) => WORKING_BELOW.store(LARGE_UNDER_LIMIT, Relaxed),
@@ -221,16 +208,7 @@ pub fn configure() {
         _ => WORKING_BELOW.store(0, Relaxed),
     }
     // The mount's 16 MiB buffer is mapped, so only its used pages count.
-    #[cfg(target_env = "gnu")]
-    // SAFETY: the calls take only integers.
-    unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, if has_limit() { LARGE_UNDER_LIMIT as c_int } else { 8 << 20 });
-        // Each heap would keep the most that its threads have ever needed.
-        if has_limit() {
-            libc::mallopt(libc::M_ARENA_MAX, 1);
-        }
-        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
-    }
+    memory::tune_heaps(if has_limit() { LARGE_UNDER_LIMIT } else { 8 << 20 }, has_limit());
 }
 
 /// Gives the calling thread its small blocks from mimalloc. The thread must call [`release`] now and then.
@@ -240,15 +218,7 @@ pub fn mark_working_thread() {
 
 /// True under `ulimit -d` or `ulimit -v`.
 pub(crate) fn has_limit() -> bool {
-    limit(libc::RLIMIT_DATA).or(limit(libc::RLIMIT_AS)).is_some()
-}
-
-/// A limit of `ulimit`, in bytes. The type of `resource` differs between C libraries.
-fn limit(resource: impl TryInto<c_int>) -> Option<u64> {
-    let mut limit = libc::rlimit { rlim_cur: libc::RLIM_INFINITY, rlim_max: libc::RLIM_INFINITY };
-    // SAFETY: the call writes only to `limit`.
-    unsafe { libc::getrlimit(resource.try_into().ok()? as _, &raw mut limit) };
-    (limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur)
+    memory::data_limit().or(memory::address_limit()).is_some()
 }
 
 /// Returns mimalloc's free pages to the system. Returns false, and does nothing, except on the working thread.
@@ -264,15 +234,7 @@ pub(crate) fn release_small() -> bool {
 /// call it.
 pub fn release() {
     release_small();
-    #[cfg(target_env = "gnu")]
-    // SAFETY: the block is freed once and never used. The other calls take only integers.
-    unsafe {
-        libc::malloc_trim(0);
-        // That has not shortened this thread's heap. Only freeing a block of 64 KiB does.
-        libc::mallopt(libc::M_TRIM_THRESHOLD, 0);
-        libc::free(std::hint::black_box(libc::malloc(64 << 10)));
-        libc::mallopt(libc::M_TRIM_THRESHOLD, KEPT);
-    }
+    memory::trim_heaps();
     crate::gauge::forget();
 }
 

@@ -44,8 +44,6 @@ pub(crate) fn forget() {
 
 /// Under `ulimit`, all writable address space of the process. Otherwise its resident pages that belong to no file.
 fn footprint() -> Option<i64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let name = if alloc::has_limit() { "VmData:" } else { "RssAnon:" };
-    let kib = status.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?;
-    kib.parse::<i64>().ok().map(|kib| kib << 10)
+    let sizes = plait_system::memory::sizes(std::process::id())?;
+    Some(if alloc::has_limit() { sizes.writable } else { sizes.anonymous } as i64)
 }

@@ -13,31 +13,44 @@
 //! before it drops the cached last page, so a concurrent reader of that page would see zeros.
 //! The page cache is still used for memory mappings, for `sendfile`, and for all reads before Linux 6.6. The module `pages`
 //! refreshes it.
+#![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only mount points are made there"))]
 
 mod apparmor;
+#[cfg(target_os = "linux")]
 mod convert;
+#[cfg(target_os = "linux")]
 mod descriptors;
-#[cfg(test)]
+#[cfg(all(test, target_os = "linux"))]
 mod fake;
+#[cfg(target_os = "linux")]
 mod front;
+#[cfg(target_os = "linux")]
 mod invalidate;
+#[cfg(target_os = "linux")]
 mod locks;
+#[cfg_attr(not(target_os = "linux"), path = "absent.rs")]
+mod mounted;
+#[cfg(target_os = "linux")]
 mod pages;
 mod point;
+#[cfg(target_os = "linux")]
 mod serve;
 mod system;
+#[cfg(target_os = "linux")]
 mod tasks;
+#[cfg(target_os = "linux")]
 mod writes;
+#[cfg(target_os = "linux")]
 mod zoo;
 
 use plait_base::{Bytes, Mono};
-use plait_files::{Answer, Errno, Part, Request, Stale};
+use plait_files::{Answer, Errno, Part, Request};
 use std::io;
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::PathBuf;
 use std::time::Duration;
 
 pub use apparmor::forbidden;
+pub use mounted::{Mount, mount};
 pub use point::{block, open, remove, vacate};
 pub use system::{available, clear, is_writable};
 
@@ -90,64 +103,4 @@ pub enum Error {
     Mount { directory: PathBuf, why: io::Error },
     #[error("{directory} can't be unmounted: {why}")]
     Unmount { directory: PathBuf, why: io::Error },
-}
-
-/// A mounted tree. It is unmounted when this is dropped.
-pub struct Mount {
-    directory: PathBuf,
-    /// The mount point as it was given. It may be a symbolic link to `directory`.
-    point: PathBuf,
-    invalidator: invalidate::Invalidator,
-    session: std::thread::JoinHandle<()>,
-    mounted: bool,
-}
-
-/// Mounts a node's files. First removes any stale mount left in the directory by a dead process.
-pub fn mount(backend: Arc<dyn Backend>, options: Options) -> Result<Mount, Error> {
-    available()?;
-    clear(&options.directory)?;
-    let failed = |why| Error::Mount { directory: options.directory.clone(), why };
-    let directory = point::open(&options.directory).map_err(failed)?;
-    let started =
-        serve::start(backend, &directory, options.cache).map_err(|e| apparmor::explain(e, &directory));
-    let (invalidator, session) = started.inspect_err(|_| point::close(&options.directory)).map_err(failed)?;
-    system::read_ahead(&directory);
-    Ok(Mount { directory, point: options.directory, invalidator, session, mounted: true })
-}
-
-impl Mount {
-    pub fn directory(&self) -> &Path {
-        &self.directory
-    }
-
-    /// Returns whether the kernel has closed the connection, as after `umount` or an abort.
-    pub fn has_ended(&self) -> bool {
-        self.session.is_finished()
-    }
-
-    /// Drops something from the kernel's caches. Does not block.
-    pub fn invalidate(&self, stale: Stale) {
-        self.invalidator.invalidate(stale);
-    }
-
-    /// Unmounts the tree. Files that are already open remain usable until they are closed.
-    pub fn end(mut self) -> Result<(), Error> {
-        self.unmount()
-    }
-
-    fn unmount(&mut self) -> Result<(), Error> {
-        if std::mem::take(&mut self.mounted) {
-            system::detach(&self.directory)?;
-            point::close(&self.point);
-        }
-        Ok(())
-    }
-}
-
-impl Drop for Mount {
-    fn drop(&mut self) {
-        if let Err(error) = self.unmount() {
-            tracing::warn!(%error, "the files are still mounted");
-        }
-    }
 }

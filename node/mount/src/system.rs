@@ -2,7 +2,6 @@
 
 use crate::Error;
 use rustix::io::Errno;
-use rustix::mount::UnmountFlags;
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -18,6 +17,12 @@ const READ_AHEAD_KIB: u32 = 1024;
 /// Returns whether this process can mount through FUSE. If not, the error says why, and what to do.
 pub fn available() -> Result<(), Error> {
     let unavailable = |text: String| Err(Error::Unavailable(text));
+    if !plait_system::IS_LINUX {
+        return unavailable(format!(
+            "the mount needs Linux. Use `plait files`; or {}",
+            plait_system::USE_LINUX
+        ));
+    }
     if let Err(error) = OpenOptions::new().read(true).write(true).open(DEVICE) {
         return unavailable(match error.kind() {
             ErrorKind::NotFound => format!(
@@ -73,7 +78,7 @@ pub fn clear(directory: &Path) -> Result<bool, Error> {
 /// Unmounts a directory, even while processes use it.
 pub(crate) fn detach(directory: &Path) -> Result<(), Error> {
     let failed = |why| Error::Unmount { directory: directory.to_owned(), why };
-    match rustix::mount::unmount(directory, UnmountFlags::DETACH) {
+    match plait_system::file::detach(directory) {
         // `INVAL` means that the directory is already unmounted.
         Ok(()) | Err(Errno::INVAL) => return Ok(()),
         Err(Errno::PERM) => {}

@@ -2,6 +2,7 @@
 //!
 //! Each test needs `/dev/fuse` and permission to mount. If either is missing, the test prints a line that
 //! begins with `skipped: `.
+#![cfg(target_os = "linux")]
 
 mod cluster;
 

@@ -8,20 +8,11 @@
 use plait_base::{BootEpoch, Bytes, Now, ProposalId, Seqno, Slot};
 use plait_sql::*;
 use plait_store::*;
-use std::time::{Duration, Instant};
+use plait_system::clock::thread_cpu;
+use std::time::Duration;
 
 const ROWS: i64 = 100_000;
 const ROUNDS: i64 = 300_000;
-
-/// Returns this process's CPU time, or the elapsed time if CPU time is unavailable. CPU time is hardly
-/// affected by other processes.
-fn cpu(start: Instant) -> Duration {
-    let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
-    stat.split(' ')
-        .next()
-        .and_then(|ns| ns.parse().ok())
-        .map_or_else(|| start.elapsed(), Duration::from_nanos)
-}
 
 fn apply(store: &mut Store, slot: Slot, n: u64, op: &Bytes) -> Verdict {
     let id = ProposalId { slot, epoch: BootEpoch(1), room: plait_base::Room::Store, counter: n };
@@ -33,9 +24,8 @@ fn apply(store: &mut Store, slot: Slot, n: u64, op: &Bytes) -> Verdict {
 }
 
 fn main() {
-    let start = Instant::now();
     let per = |what: &str, n: i64, began: Duration| {
-        println!("{what}: {:.2} µs", (cpu(start) - began).as_secs_f64() * 1e6 / n as f64);
+        println!("{what}: {:.2} µs", (thread_cpu() - began).as_secs_f64() * 1e6 / n as f64);
     };
     let slot = Slot::new(1).expect("1 is a slot");
     let (mut store, mut local) = (Store::new(Settings::default(), 7, compile_check), Local::new(slot));
@@ -84,14 +74,14 @@ fn main() {
     let loaded = (1 + ROWS / 1000) as usize;
 
     let place = |round: i64| round.wrapping_mul(7_919).rem_euclid(ROWS);
-    let began = cpu(start);
+    let began = thread_cpu();
     for round in 0..ROUNDS {
         let step = Step::Get { table: "t".into(), key: vec![place(round).into()], lock: false };
         assert_eq!(ask(Request::Run(vec![step])).results.len(), 1);
     }
     per("point read, session and all", ROUNDS, began);
 
-    let began = cpu(start);
+    let began = thread_cpu();
     for round in 0..ROUNDS {
         let set = vec![("k".to_owned(), Change::Add(1))];
         let step = Step::Update { table: "t".into(), key: vec![place(round).into()], set };
@@ -100,11 +90,11 @@ fn main() {
     per("one-row update, session, apply and collect", ROUNDS, began);
 
     let mut twin = Store::new(Settings::default(), 7, compile_check);
-    let mut began = cpu(start);
+    let mut began = thread_cpu();
     for (at, op) in log.iter().enumerate() {
         if at == loaded {
             per("apply of an inserted row, a thousand an operation", ROWS, began);
-            began = cpu(start);
+            began = thread_cpu();
         }
         apply(&mut twin, slot, at as u64 + 1, op);
     }

@@ -8,17 +8,9 @@
 use plait_base::{BootEpoch, Now, ProposalId, Seqno, Slot};
 use plait_sql::*;
 use plait_store::*;
-use std::time::{Duration, Instant};
+use plait_system::clock::thread_cpu;
 
 const ROWS: i64 = 10_000;
-
-/// Returns this process's CPU time, or the elapsed time if CPU time is unavailable. CPU time is hardly
-/// affected by other processes.
-fn cpu(start: Instant) -> Duration {
-    let stat = std::fs::read_to_string("/proc/self/schedstat").unwrap_or_default();
-    let ns = stat.split(' ').next().and_then(|ns| ns.parse().ok());
-    ns.map_or_else(|| start.elapsed(), Duration::from_nanos)
-}
 
 struct Node {
     store: Store,
@@ -62,7 +54,6 @@ impl Node {
 }
 
 fn main() {
-    let start = Instant::now();
     let slot = Slot::ALL[0];
     let mut node = Node {
         store: Store::new(Settings::default(), 7, compile_check),
@@ -99,24 +90,24 @@ fn main() {
             continue;
         }
         let made = node.ask(Request::Prepare(text.into())).prepared.expect("it is a statement on a table");
-        let began = cpu(start);
+        let began = thread_cpu();
         for n in 0..rounds {
             let from = n * 7919 % (ROWS - width);
             let mut params = vec![Param::Int(from), Param::Int(from + width)];
             params.truncate(made.params.into());
             node.ask(Request::Execute { number: made.number, params });
         }
-        println!("{what}: {:.1} µs", (cpu(start) - began).as_secs_f64() * 1e6 / rounds as f64);
+        println!("{what}: {:.1} µs", (thread_cpu() - began).as_secs_f64() * 1e6 / rounds as f64);
     }
     let mut per = |what: &str, rounds: i64, text: &dyn Fn(i64) -> String| {
         if !what.contains(&only) {
             return;
         }
-        let began = cpu(start);
+        let began = thread_cpu();
         for n in 0..rounds {
             node.sql(&text(n * 7919 % ROWS));
         }
-        println!("{what}: {:.1} µs", (cpu(start) - began).as_secs_f64() * 1e6 / rounds as f64);
+        println!("{what}: {:.1} µs", (thread_cpu() - began).as_secs_f64() * 1e6 / rounds as f64);
     };
     per("select without a table", 50_000, &|n| format!("SELECT {n}"));
     per("point select", 50_000, &|n| format!("SELECT c FROM t WHERE id={n}"));

@@ -234,7 +234,8 @@ impl Store {
         self.memory.refused_with.store(self.room(), Ordering::Relaxed);
         let why = format!(
             "The table '{}' is full: the store takes {} of the {max} bytes of memory that it may have, and this change \
-             needs {bytes} more. Delete rows, drop a table, or raise sql.memory_bytes_max",
+             needs {bytes} more. Delete rows, drop a table, or raise sql.memory_bytes_max, which by default follows the \
+             memory of the machine or the container",
             names::bare(table),
             self.memory_bytes(),
         );

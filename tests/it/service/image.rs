@@ -138,3 +138,109 @@ fn any_uid_runs_on_its_own_volume_and_a_second_service_is_refused() {
     assert_eq!(ran.out, "a command\na shell\nexit code 6\n7\t1\n4242\n", "{ran}");
     assert!(ran.err.contains("is in use"), "{ran}");
 }
+
+#[test]
+fn shell_files_share_one_shell_and_seeds_get_mariadbs_defaults() {
+    let cluster = Cluster::new("image-seeds");
+    if !can_run(&cluster) {
+        return;
+    }
+    fs::create_dir_all(cluster.home.join("init/more")).unwrap();
+    for (name, text) in [
+        ("1.sh", "export SHOP=north; cat; docker_process_init_files /mnt/init/more/* /mnt/init/none/*"),
+        ("more/1.sql", "CREATE DATABASE other; CREATE TABLE t (v TEXT, at TIMESTAMP NULL);"),
+        (
+            "2.sh",
+            r#"MYSQL_DATABASE=other docker_process_sql <<< "CREATE TABLE t SELECT '$SHOP' v"; sleep 600 & exit 0"#,
+        ),
+        (
+            "3.sql",
+            "INSERT INTO t VALUES (REPEAT('a', 900), '2024-01-01'), (REPEAT('b', 900), NULL); CREATE TABLE who SELECT CURRENT_USER() v;",
+        ),
+        ("4.sh", "MYSQL_DATABASE=other"),
+        ("5.sql", "INSERT INTO t VALUES ('south');"),
+        ("6.SQL", "DROP DATABASE app;"),
+    ] {
+        fs::write(cluster.home.join("init").join(name), text).unwrap();
+    }
+
+    let script = r#"
+        mount --bind /usr/share/zoneinfo/Asia/Shanghai /etc/localtime
+        export MARIADB_DATABASE=app MARIADB_ROOT_PASSWORD=secret
+        start /mnt/image/container-start --port=3307 --default-time-zone=+01:00
+        as_with_exec() { setpriv --reuid 1000 "$@"; }
+
+        as_with_exec mariadb-admin ping -hlocalhost -psecret
+        as_with_exec mariadb -psecret -N app -e "SELECT CURRENT_USER(), v FROM who; SELECT GROUP_CONCAT(v ORDER BY v) FROM other.t;
+            SELECT LENGTH(GROUP_CONCAT(v)), UNIX_TIMESTAMP(MAX(at)), @@time_zone FROM t"
+
+        as_with_exec plait kill n2 >&2
+        until grep -q 'n2.*kill\|kill.*n2' /mnt/log; do sleep 0.1; done
+        grep -c ': ready for connections' /mnt/log
+        stop
+
+        start /mnt/image/container-start
+        as_with_exec mariadb -psecret -Ne 'SELECT TIMESTAMPDIFF(HOUR, UTC_TIMESTAMP(), NOW())'
+        stop"#;
+    let ran = in_container(&cluster, script).ok();
+
+    let rows = "root@localhost\troot@localhost\nnorth,south\n1801\t1704038400\t+01:00\n";
+    assert_eq!(ran.out, format!("mysqld is alive\n{rows}2\n8\n"), "{ran}");
+    assert!(ran.err.contains("6.SQL is no SQL file"), "{ran}");
+}
+
+#[test]
+fn pages_open_from_another_network_with_their_tokens_and_data_stays_closed() {
+    let cluster = Cluster::new("image-pages");
+    if !can_run(&cluster) || !need::program("curl") {
+        return;
+    }
+
+    // The user's shell runs `plait up` and `plait play`. A published port keeps the browser's header `Host`.
+    let script = r#"
+        mount -t tmpfs none /run
+        ip netns add host
+        ip link add inside type veth peer name outside netns host
+        ip address add 198.51.100.2/24 dev inside
+        ip link set inside up
+        ip -n host address add 198.51.100.1/24 dev outside
+        ip -n host link set outside up
+
+        chown 1000 /mnt/plait
+        mkfifo /mnt/keys
+        unset PLAIT_ADVERTISE_HOST
+        setpriv --reuid 1000 --regid 1000 --clear-groups /mnt/image/container-start < /mnt/keys > /mnt/log 2>&1 &
+        service=$!
+        exec 4> /mnt/keys
+        echo 'plait up && plait play --no-open' >&4
+        until grep -q 'playground is at' /mnt/log; do kill -0 $service; sleep 0.1; done
+
+        ask() { ip netns exec host curl -s -o /dev/null -w '%{http_code} ' --noproxy '*' --connect-to ::198.51.100.2: "$@"; }
+        console=$(grep -o 'http://127.0.0.1:13300/?token=[0-9a-zA-Z]*' /mnt/log)
+        play=$(grep -o 'http://127.0.0.1:13299/?token=[0-9a-zA-Z]*' /mnt/log)
+        ask "$console"; ask "http://127.0.0.1:13300/api/recording?${console#*\?}"; ask http://127.0.0.1:13300/api/recording
+        ask "$play"; ask http://127.0.0.1:13299/play/main.js
+        ask -d '{"do":"hello"}' "http://127.0.0.1:13299/api/play?${play#*\?}"; ask -d '{"do":"hello"}' http://127.0.0.1:13299/api/play
+        echo
+        ss -Hltn | awk '$4 !~ /^127/ { print $4 }' | sort | xargs
+
+        kill -TERM $service
+        wait $service
+        pgrep -c plait-node || true"#;
+    let ran = in_container(&cluster, script).ok();
+
+    assert_eq!(ran.out, "200 200 401 200 200 200 401 \n0.0.0.0:13299 0.0.0.0:13300\n0\n", "{ran}");
+}
+
+#[test]
+fn a_volume_of_another_user_is_named_with_its_remedy() {
+    let cluster = Cluster::new("image-volume");
+    if !can_run(&cluster) {
+        return;
+    }
+
+    let script =
+        "PLAIT_PASSWORD=a setpriv --reuid 1234 --regid 1234 --clear-groups /mnt/image/container-start";
+    let refusal = in_container(&cluster, script).refused(5).err;
+    assert!(refusal.contains("belongs to uid 0") && refusal.contains("chown -R 1234:1234"), "{refusal}");
+}

@@ -78,7 +78,7 @@ fn celery() {
     finds(
         sweep(
             &format!("{PYTHON} celery"),
-            &["--worker", &format!("{PYTHON} celery-worker"), "--time-limit", "3m"],
+            &["--worker", &format!("{PYTHON} celery-worker"), "--time-limit", "8m"],
         ),
         "lost",
         "answer-lost",

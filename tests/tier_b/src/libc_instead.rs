@@ -3,6 +3,7 @@
 //! The linker prefers the executable's symbols to the library's. So the standard library, tokio, hyper and our own host
 //! all use these functions. Before `begin` is called, they pass the call on to the kernel.
 #![allow(unsafe_code)]
+#![cfg_attr(not(target_os = "linux"), allow(unused, reason = "only Linux's library is replaced"))]
 
 use plait_base::draw;
 use std::cell::Cell;
@@ -44,6 +45,7 @@ fn simulated_ns() -> u64 {
 }
 
 // SAFETY: the function has the C library's signature, and callers follow the same contract.
+#[cfg(target_os = "linux")]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn getrandom(buffer: *mut libc::c_void, bytes: usize, flags: libc::c_uint) -> isize {
     if !ON.load(SeqCst) {
@@ -60,6 +62,7 @@ pub unsafe extern "C" fn getrandom(buffer: *mut libc::c_void, bytes: usize, flag
 }
 
 // SAFETY: the function has the C library's signature, and callers follow the same contract.
+#[cfg(target_os = "linux")]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn clock_gettime(id: libc::clockid_t, to: *mut libc::timespec) -> libc::c_int {
     let base = match id {

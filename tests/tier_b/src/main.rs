@@ -38,6 +38,11 @@ struct Args {
 }
 
 fn main() {
+    if !cfg!(target_os = "linux") {
+        eprintln!("plait-tier-b needs Linux, because it replaces the clock of Linux's C library");
+        std::process::exit(5);
+    }
+
     let args = Args::parse();
     let verdict = run::run(args.seed, args.log, args.lying_disks);
     println!("{}", verdict.json());

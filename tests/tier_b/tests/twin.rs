@@ -1,4 +1,5 @@
 //! Tests that each run is valid, that a seed gives the same hash in two processes, and that lost writes are noticed.
+#![cfg(target_os = "linux")]
 
 use plait_tests::cluster::{Ran, run};
 use plait_tests::need;

@@ -159,7 +159,8 @@ pub(super) fn read(words: &[OsString], grammar: &Command, leader: Slot) -> Res<M
 
 /// The shell reads `n1>n3` without quotes as `n1`, with the output in a file `n3`.
 fn refuse_unquoted_link(from: Slot) -> Res<()> {
-    let output = std::fs::read_link("/proc/self/fd/1").unwrap_or_default();
+    let own = plait_system::process::files_at(&[1]).into_iter().find(|(pid, _)| *pid == std::process::id());
+    let (_, output) = own.unwrap_or_default();
     let to = output.file_name().unwrap_or_default().to_string_lossy();
     let is_node = |name: &str| ["n1", "n2", "n3", "leader", "follower", "followers"].contains(&name);
     if !to.split(',').all(is_node) {

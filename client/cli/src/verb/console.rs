@@ -13,7 +13,8 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// Programs that open an address in the user's browser, after those in `$BROWSER`.
-const OPENERS: [&str; 3] = ["xdg-open", "wslview", "sensible-browser"];
+const OPENERS: &[&str] =
+    if cfg!(target_os = "macos") { &["open"] } else { &["xdg-open", "wslview", "sensible-browser"] };
 /// An opener that still runs after this time is the browser itself.
 const OPENS_MAX: Duration = Duration::from_secs(2);
 
@@ -51,7 +52,8 @@ pub async fn run(ctx: &Ctx, args: &ConsoleArgs) -> Res<()> {
 pub(super) async fn open(address: &str) -> Res<()> {
     let chosen = std::env::var("BROWSER").unwrap_or_default();
     let mut tried = Vec::new();
-    for opener in chosen.split(':').filter(|opener| !opener.trim().is_empty()).chain(OPENERS) {
+    for opener in chosen.split(':').filter(|opener| !opener.trim().is_empty()).chain(OPENERS.iter().copied())
+    {
         // A program's path may have spaces.
         let words: Vec<&str> =
             if Path::new(opener).exists() { vec![opener] } else { opener.split_whitespace().collect() };

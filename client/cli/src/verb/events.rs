@@ -30,14 +30,32 @@ impl Wanted {
     }
 }
 
+/// The files of events, each with the length that has been read.
+pub(crate) struct News(Vec<(PathBuf, u64)>);
+
+impl News {
+    pub fn from_now(ctx: &Ctx) -> News {
+        let with_length =
+            |path: PathBuf| (path.clone(), std::fs::metadata(path).map_or(0, |meta| meta.len()));
+        News(events::files(&ctx.place).into_iter().map(with_length).collect())
+    }
+
+    /// Pauses, and returns the events that have come since the last call.
+    pub async fn next(&mut self) -> Vec<Event> {
+        tokio::time::sleep(LOOK_EVERY).await;
+
+        let lines = self.0.iter_mut().flat_map(|(path, at)| logs::grown(path, at));
+        let mut new: Vec<Event> = lines.filter_map(|line| Event::parse(&line)).collect();
+        new.sort_by_key(|event| event.wall_us);
+        new
+    }
+}
+
 pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
     Cluster::load(&ctx.place)?;
     super::attach::note_if_detached(ctx);
-    // The files' lengths are read first, so that no event is missed between the old events and the new ones.
-    let mut files: Vec<(PathBuf, u64)> = events::files(&ctx.place)
-        .into_iter()
-        .map(|path| (path.clone(), std::fs::metadata(path).map_or(0, |meta| meta.len())))
-        .collect();
+    // It begins first, so that no event is missed between the old events and the new ones.
+    let mut news = News::from_now(ctx);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let since_us = wanted.since.map_or(0, |since| now.saturating_sub(since).as_micros() as u64);
     let mut all: Vec<Event> =
@@ -62,16 +80,9 @@ pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
         return Ok(());
     }
     while say::is_output_open() {
-        let mut new: Vec<Event> = files
-            .iter_mut()
-            .flat_map(|(path, at)| logs::grown(path, at))
-            .filter_map(|line| Event::parse(&line))
-            .collect();
-        new.sort_by_key(|event| event.wall_us);
-        for event in new.iter().filter(|event| wanted.has(event)) {
+        for event in news.next().await.iter().filter(|event| wanted.has(event)) {
             say::print_line(&if ctx.say.json { event.document.to_string() } else { event.line() });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
     }
     Ok(())
 }

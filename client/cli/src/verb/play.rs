@@ -3,9 +3,10 @@
 use crate::say::print_line;
 pub use plait_console::playground::Host;
 use plait_console::playground::OpenedFile;
+use plait_control::exposure::is_in_image;
 use plait_control::fail::{Fail, Res};
 use plait_control::like::Like;
-use plait_control::ports::local;
+use std::net::Ipv4Addr;
 use std::process::ExitCode;
 use tokio::net::TcpListener;
 
@@ -42,8 +43,9 @@ impl Args {
 }
 
 async fn listen(port: Option<u16>) -> std::io::Result<(u16, TcpListener)> {
-    let listener = match TcpListener::bind(local(port.unwrap_or(USUAL_PORT))).await {
-        Err(_) if port.is_none() => TcpListener::bind(local(0)).await?,
+    let address = if is_in_image() { Ipv4Addr::UNSPECIFIED } else { Ipv4Addr::LOCALHOST };
+    let listener = match TcpListener::bind((address, port.unwrap_or(USUAL_PORT))).await {
+        Err(_) if port.is_none() => TcpListener::bind((address, 0)).await?,
         first => first?,
     };
     Ok((listener.local_addr()?.port(), listener))
@@ -60,9 +62,11 @@ pub fn serve<H: Host>(args: &Args, json: bool, read: impl Fn(&str) -> Res<String
             None => None,
         };
         let fragment = opened.as_ref().map(|it| format!("#file={}", it.token)).unwrap_or_default();
+        let token = if is_in_image() { plait_control::home::secret()? } else { String::new() };
+        let query = if token.is_empty() { String::new() } else { format!("?token={token}") };
 
         let (port, listener) = listen(args.port).await.map_err(unfit)?;
-        let address = format!("http://127.0.0.1:{port}/{fragment}");
+        let address = format!("http://127.0.0.1:{port}/{query}{fragment}");
         print_line(&match json {
             true => serde_json::json!({ "schema": "plait.play/1", "address": address }).to_string(),
             false => {
@@ -74,7 +78,7 @@ pub fn serve<H: Host>(args: &Args, json: bool, read: impl Fn(&str) -> Res<String
                 print_line("No browser could be opened, so open that address yourself.");
             }
         };
-        tokio::join!(plait_console::playground::serve::<H>(listener, opened), open).0.map_err(unfit)
+        tokio::join!(plait_console::playground::serve::<H>(listener, token, opened), open).0.map_err(unfit)
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(unfit);
     let Err(fail): Res<()> = runtime.and_then(|runtime| runtime.block_on(served)) else {

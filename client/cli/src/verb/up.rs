@@ -36,7 +36,7 @@ async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
 
     Box::pin(seed.plant(ctx, &options)).await?;
     if is_foreground {
-        return Box::pin(foreground::in_foreground(ctx, &options)).await;
+        return Box::pin(foreground::in_foreground(ctx, &options, seed.client_user)).await;
     }
     show(ctx, up::up(&ctx.control(), &options, None).await?)
 }
@@ -89,11 +89,13 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
             (None, false) if slots.len() == 1 => "is up, with one node; nothing is redundant",
             (None, false) => "is up",
         };
+        // Even root may be unable to see the memory of another user's processes.
+        let memory = (up.pss_bytes > 0).then(|| format!(", {} for all processes", say::bytes(up.pss_bytes)));
         let mut text = format!(
-            "{}  ({}, {} for all processes)\n\n",
+            "{}  ({}{})\n\n",
             ctx.say.strong(&format!("Cluster '{name}' {verb}.")),
             say::span(took),
-            say::bytes(up.pss_bytes)
+            memory.unwrap_or_default()
         );
         let mut ports = block.table();
         ports.iter_mut().for_each(|row| row.truncate(2 + slots.len()));
@@ -119,6 +121,10 @@ pub(crate) fn show(ctx: &Ctx, up: Up) -> Res<()> {
             Err(why) => format!("  files   not mounted: {why}\n          {}\n", ctx.command("files ls")),
         });
         text.push_str(&match &up.console {
+            Ok(address) if plait_control::exposure::is_in_image() && !exposure.is_local() => {
+                let published = address.replacen(&format!("//{host}:"), "//127.0.0.1:", 1);
+                format!("  console {address}\n          or, with that port published: {published}\n")
+            }
             Ok(address) => format!("  console {address}\n"),
             Err(fail) => {
                 format!("  console not started: {}\n", fail.why.lines().next().unwrap_or(&fail.what))

@@ -40,6 +40,10 @@ impl Guard {
         Guard { token, advertised }
     }
 
+    pub fn has_token(&self) -> bool {
+        !self.token.is_empty()
+    }
+
     pub fn check(&self, uri: &Uri, headers: &HeaderMap) -> Result<(), (StatusCode, Fail)> {
         if PROBES.contains(&uri.path()) {
             return Ok(());

@@ -49,7 +49,7 @@ pub async fn serve(place: Place) -> Res<()> {
     let port = Block::new(base.ok_or_else(|| plait_control::supervise::talk::down(&place))?)?.console();
     let exposure = Exposure::of(&place);
     let mut listeners = Vec::new();
-    for address in exposure.addresses() {
+    for address in exposure.addresses_of_pages() {
         let listener = tokio::net::TcpListener::bind((address, port)).await;
         listeners
             .push(listener.map_err(|e| Fail::unfit(format!("can't listen on port {port}"), e.to_string()))?);

@@ -1,6 +1,7 @@
 //! Serves the playground's page for `plait play`, and passes its requests to the simulator.
 //!
-//! Each request brings its whole run, and so needs no token. Only the file of `plait play FILE` has one.
+//! Each request brings its whole run, and so needs a token only if other hosts can send it. The file of `plait play FILE`
+//! has its own.
 
 use crate::guard::{Guard, parameter};
 use axum::Router;
@@ -71,9 +72,19 @@ pub struct OpenedFile {
     pub token: String,
 }
 
-pub async fn serve<H: Host>(listener: TcpListener, opened: Option<OpenedFile>) -> std::io::Result<()> {
+/// The page's files are only code.
+fn needs_token(guard: &Guard, uri: &Uri) -> bool {
+    guard.has_token() && uri.path() == "/api/play"
+}
+
+/// An empty `token` lets each request run the simulator.
+pub async fn serve<H: Host>(
+    listener: TcpListener,
+    token: String,
+    opened: Option<OpenedFile>,
+) -> std::io::Result<()> {
     let opened = opened.map(Arc::new);
-    let guard = Arc::new(Guard::new(String::new(), "localhost".to_owned()));
+    let guard = Arc::new(Guard::new(token, "localhost".to_owned()));
     let (requests, mut waiting) = mpsc::channel::<(String, String, oneshot::Sender<String>)>(16);
     std::thread::Builder::new().stack_size(STACK_BYTES).spawn(move || {
         let mut host = H::default();
@@ -83,7 +94,9 @@ pub async fn serve<H: Host>(listener: TcpListener, opened: Option<OpenedFile>) -
         }
     })?;
     let answer = move |uri: Uri, headers: HeaderMap, body: String| async move {
-        if let Err((status, fail)) = guard.check(&uri, &headers) {
+        if let Err((status, fail)) = guard.check(&uri, &headers)
+            && (status != StatusCode::UNAUTHORIZED || needs_token(&guard, &uri))
+        {
             return (status, format!("The playground refuses this request: {}.", fail.why)).into_response();
         }
         let found = if uri.path() == "/api/play" && !body.is_empty() {

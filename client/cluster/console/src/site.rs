@@ -1,6 +1,6 @@
 //! Samples the site for `GET /api/site`: its units, routes, slow statements, and what its nodes use.
 //!
-//! Only a request makes a sample, and all viewers share it for a second. It reads logs, directories and `/proc`, so it
+//! Only a request makes a sample, and all viewers share it for a second. It reads logs, directories and processes, so it
 //! is made on a thread of its own. It is no part of a frame, so no recording has it. It never has the site's password.
 
 use plait_control::context::Context;

@@ -74,7 +74,7 @@ fn address(settings: &[Setting]) -> Res<Ipv4Addr> {
 
 fn host(settings: &[Setting], address: Ipv4Addr) -> Res<String> {
     let host = text(settings, ADVERTISE_HOST).unwrap_or_else(|| match address.is_unspecified() {
-        true => std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned(),
+        true => plait_system::machine::host_name(),
         false => address.to_string(),
     });
 

@@ -43,18 +43,19 @@ impl Size {
     }
 }
 
-/// The processors that this command may use.
+/// The processors that this command may use; 0 if the system can't keep a node to some of them.
 pub fn cores() -> u32 {
+    if !plait_system::IS_LINUX {
+        return 0;
+    }
+
     std::thread::available_parallelism().map_or(1, |cores| cores.get() as u32)
 }
 
 /// The memory of this machine.
 pub fn memory_bytes() -> Res<u64> {
-    let text = std::fs::read_to_string("/proc/meminfo").unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-    kib.map(|kib| kib << 10).ok_or_else(|| {
-        Fail::unfit("can't tell how much memory this machine has", "/proc/meminfo does not say it")
+    plait_system::machine::memory_bytes().ok_or_else(|| {
+        Fail::unfit("can't tell how much memory this machine has", "the system does not say it")
             .next("set the sizes yourself, with --set")
     })
 }

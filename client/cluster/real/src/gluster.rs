@@ -14,7 +14,6 @@ use crate::{data, tools};
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::{self, Place};
 use plait_supervisor::slot::Slot;
-use rustix::mount::{UnmountFlags, unmount};
 use rustix::process::Signal;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -132,7 +131,7 @@ async fn start(keeper: &Keeper) -> Res<(Child, String)> {
 
 /// Removes the mount, and leaves a mount point that takes no writes.
 fn close(point: &Path) -> Result<(), plait_mount::Error> {
-    while unmount(point, UnmountFlags::DETACH).is_ok() {}
+    while plait_system::file::detach(point).is_ok() {}
     plait_mount::block(point)
 }
 

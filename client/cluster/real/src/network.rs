@@ -13,10 +13,8 @@ use plait_supervisor::home::{self, Place};
 use plait_supervisor::process::Process;
 use plait_supervisor::slot::Slot;
 use plait_supervisor::supervise::talk::Pids;
-use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use serde::{Deserialize, Serialize};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::os::fd::AsFd;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -142,13 +140,7 @@ pub(crate) fn enter(place: &Place, stays_root: bool) -> Res<Process> {
             None => std::thread::sleep(LOOK_EVERY),
         }
     };
-    let open = |name| {
-        std::fs::File::open(format!("/proc/{}/ns/{name}", holder.pid)).map_err(|e| failed(e.to_string()))
-    };
-    let spaces = [(open("user")?, LinkNameSpaceType::User), (open("net")?, LinkNameSpaceType::Network)];
-    for (file, kind) in spaces.into_iter().skip(stays_root.into()) {
-        move_into_link_name_space(file.as_fd(), Some(kind)).map_err(|e| failed(e.to_string()))?;
-    }
+    plait_system::process::join_network(holder.pid, !stays_root).map_err(|e| failed(e.to_string()))?;
     Ok(holder)
 }
 

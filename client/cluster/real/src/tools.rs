@@ -140,6 +140,11 @@ fn check_versions(real: &[Service]) -> Res<()> {
 
 /// Names all programs that are missing. Then tries a network namespace and its firewall.
 pub fn check(place: &Place, real: &[Service]) -> Res<()> {
+    if !plait_system::IS_LINUX {
+        let why = "the real servers run in namespaces, which only Linux has";
+        return Err(Fail::unfit("--real needs Linux", why).next(plait_system::USE_LINUX));
+    }
+
     let needed = NEEDED.into_iter().filter(|(.., service)| service.is_none_or(|it| real.contains(&it)));
     let (names, mut packages): (Vec<&str>, Vec<&str>) =
         needed.filter(|(name, ..)| look(name).is_none()).map(|(name, package, _)| (name, package)).unzip();

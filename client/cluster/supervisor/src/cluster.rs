@@ -362,7 +362,7 @@ fn number(place: &Place, slot: Slot, key: &[&str]) -> Option<u32> {
 }
 
 /// A setting that a node was started with.
-pub(crate) fn started_with(place: &Place, slot: Slot, key: &[&str]) -> Option<String> {
+pub fn started_with(place: &Place, slot: Slot, key: &[&str]) -> Option<String> {
     let text = std::fs::read_to_string(place.node_config(slot)).ok()?;
     let table = toml::Value::Table(text.parse().ok()?);
     let value = key.iter().try_fold(&table, |value, part| value.get(part))?;

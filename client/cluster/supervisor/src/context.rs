@@ -17,12 +17,7 @@ const LOOK_EVERY_MIN: Duration = Duration::from_millis(10);
 const LOOK_EVERY_MAX: Duration = Duration::from_millis(100);
 
 /// True if the program was started with SIGHUP ignored, as by `nohup`. It is read before any handler replaces that.
-static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(|| {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let ignored =
-        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    ignored.is_some_and(|mask| mask & 1 == 1)
-});
+static IGNORES_HANGUP: LazyLock<bool> = LazyLock::new(plait_system::signal::ignores_hangup);
 
 /// A change of a step.
 #[derive(Debug, Clone, Copy)]

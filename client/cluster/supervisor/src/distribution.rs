@@ -2,6 +2,8 @@
 //!
 //! Callers know a package by its name in Debian.
 
+use crate::exposure::is_in_image;
+
 /// The distributions that share a package manager and its names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Distribution {
@@ -109,8 +111,21 @@ impl Distribution {
     }
 }
 
+/// The image's user may install nothing.
+fn advice_for_image(packages: &[&str]) -> String {
+    format!(
+        "extend the image, with a Containerfile of these lines: FROM plait / USER root / \
+         RUN apt-get update && apt-get install -y --no-install-recommends {} / USER 1000",
+        packages.join(" ")
+    )
+}
+
 /// Tells the user how to install one package on this machine.
 pub fn advice(package: &str) -> String {
+    if is_in_image() {
+        return advice_for_image(&[package]);
+    }
+
     match Distribution::here().install(&[package]) {
         (Some(command), _) => format!("install it: {command}"),
         (None, _) => format!("install {package} with your package manager"),
@@ -119,6 +134,10 @@ pub fn advice(package: &str) -> String {
 
 /// Tells the user how to install several packages on this machine.
 pub fn advice_for_all(packages: &[&str]) -> String {
+    if is_in_image() {
+        return advice_for_image(packages);
+    }
+
     let (command, rest) = Distribution::here().install(packages);
     let command = command.map(|command| format!("install them: {command}"));
     command.into_iter().chain(rest).collect::<Vec<_>>().join("; ")

@@ -7,6 +7,14 @@ use std::net::Ipv4Addr;
 
 pub const LISTEN_ADDRESS: &str = "listen_address";
 pub const ADVERTISE_HOST: &str = "advertise_host";
+/// The container image sets this variable.
+const IN_IMAGE: &str = "PLAIT_IN_IMAGE";
+
+/// In the image, the console, the playground and the site's front listen on all addresses, because a published port does not
+/// lead to the container's loopback. SQL and the cache stay closed.
+pub fn is_in_image() -> bool {
+    std::env::var_os(IN_IMAGE).is_some_and(|value| !value.is_empty())
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exposure {
@@ -30,5 +38,10 @@ impl Exposure {
     /// The addresses to bind.
     pub fn addresses(&self) -> Vec<Ipv4Addr> {
         plait_proto::doors::with_loopback(self.address)
+    }
+
+    /// The addresses to bind for a page that has a token.
+    pub fn addresses_of_pages(&self) -> Vec<Ipv4Addr> {
+        if is_in_image() { vec![Ipv4Addr::UNSPECIFIED] } else { self.addresses() }
     }
 }

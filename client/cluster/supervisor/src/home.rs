@@ -11,6 +11,8 @@ use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsE
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+pub use plait_system::file::{FileSystem, file_system};
+
 fn from_env(name: &str) -> Option<PathBuf> {
     std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from)
 }
@@ -381,31 +383,6 @@ impl Lock {
     pub fn share(&self) -> Res<std::process::Stdio> {
         self.file.try_clone().map(Into::into).map_err(|e| Fail::unfit("can't pass a lock on", e.to_string()))
     }
-}
-
-/// Kind of a file system.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum FileSystem {
-    Local,
-    /// In memory: its files are lost when the machine stops.
-    Memory,
-    /// A network file system, whose locks and syncs lack the guarantees that the log needs.
-    Network(&'static str),
-}
-
-pub fn file_system(path: &Path) -> std::io::Result<(FileSystem, u64)> {
-    let stat = rustix::fs::statfs(path)?;
-    // Magic numbers from statfs(2).
-    let kind = match stat.f_type as u64 & 0xffff_ffff {
-        0x0102_1994 | 0x8584_58f6 => FileSystem::Memory,
-        0x6969 => FileSystem::Network("NFS"),
-        0xff53_4d42 | 0xfe53_4d42 | 0x517b => FileSystem::Network("SMB"),
-        0x0102_1997 => FileSystem::Network("9P"),
-        0x00c3_6400 => FileSystem::Network("Ceph"),
-        0x5346_414f => FileSystem::Network("AFS"),
-        _ => FileSystem::Local,
-    };
-    Ok((kind, stat.f_bavail.saturating_mul(stat.f_bsize as u64)))
 }
 
 #[cfg(test)]

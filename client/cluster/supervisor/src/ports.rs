@@ -13,6 +13,8 @@ use crate::process;
 use crate::slot::Slot;
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
+use plait_system::machine::ephemeral_ports as ephemeral;
+use plait_system::sockets::{self, State};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 
@@ -180,12 +182,6 @@ impl Block {
     }
 }
 
-fn ephemeral() -> RangeInclusive<u16> {
-    let text = std::fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-    let mut ends = text.split_whitespace().filter_map(|word| word.parse().ok());
-    ends.next().unwrap_or(32_768)..=ends.next().unwrap_or(60_999)
-}
-
 /// The first of these blocks that is free, and shares no port with another cluster of this user, even one that is down.
 /// A block with ephemeral ports is the last resort.
 pub fn first_free(place: &Place, bases: impl Iterator<Item = u16>) -> Option<Block> {
@@ -248,43 +244,17 @@ pub fn check_free(address: SocketAddr, name: &str) -> Res<()> {
     Err(fail.next("move the cluster to a free block: plait down, then plait up --port-base N"))
 }
 
-/// Finds the local process that listens on `port`. Looks up the socket's inode in the kernel's table, then
-/// searches the processes' file descriptors for that inode. `None` if the process is not visible.
+/// Finds the local process that listens on `port`. `None` if the process is not visible.
 pub fn holder(port: u16) -> Option<u32> {
     holder_of(port, None)
 }
 
 /// With `at`, a process that listens only on another address of IPv4 does not count.
 fn holder_of(port: u16, at: Option<IpAddr>) -> Option<u32> {
-    let counts = |line: &&str| {
-        let bound = line
-            .split_whitespace()
-            .nth(1)
-            .and_then(|both| u32::from_str_radix(both.split(':').next()?, 16).ok());
-        let bound = bound.map(|bits| IpAddr::from(bits.to_ne_bytes()));
-        bound.zip(at).is_none_or(|(bound, at)| bound == at || bound.is_unspecified())
-    };
-    let inode = ["/proc/net/tcp", "/proc/net/tcp6"].iter().find_map(|table| {
-        let text = std::fs::read_to_string(table).ok()?;
-        text.lines().skip(1).filter(counts).find_map(|line| listening_inode(line, port))
-    })?;
-    let wanted = format!("socket:[{inode}]");
-    let processes = std::fs::read_dir("/proc").ok()?;
-    processes.flatten().find_map(|entry| {
-        let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
-        let mut fds = std::fs::read_dir(entry.path().join("fd")).ok()?.flatten();
-        fds.any(|fd| std::fs::read_link(fd.path()).is_ok_and(|to| to.as_os_str() == wanted.as_str()))
-            .then_some(pid)
-    })
-}
-
-/// Parses a line of /proc/net/tcp. Returns the socket's inode if the socket listens on `port`.
-fn listening_inode(line: &str, port: u16) -> Option<u64> {
-    const LISTEN: &str = "0A";
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    let (_, hex) = fields.get(1)?.rsplit_once(':')?;
-    let here = u16::from_str_radix(hex, 16).ok()? == port;
-    (here && *fields.get(3)? == LISTEN).then(|| fields.get(9)?.parse().ok()).flatten()
+    let counts = |bound: IpAddr| at.is_none_or(|at| bound == at || bound.is_unspecified() || bound.is_ipv6());
+    let listener = sockets::tcp()
+        .find(|it| it.state == State::Listening && it.own.port() == port && counts(it.own.ip()))?;
+    sockets::holders().remove(&listener.id)
 }
 
 #[cfg(test)]
@@ -319,13 +289,5 @@ mod tests {
         assert_eq!(holder(port), Some(std::process::id()));
         drop(listener);
         assert_eq!(holder(port), None);
-    }
-
-    #[test]
-    fn a_line_of_the_kernel_is_read() {
-        let line = "   0: 0100007F:33FA 00000000:0000 0A 00000000:00000000 00:00000000 00000000     0        0 4242 1 0 100 0 0 10 0";
-        assert_eq!(listening_inode(line, 13306), Some(4242));
-        assert_eq!(listening_inode(line, 13307), None);
-        assert_eq!(listening_inode(&line.replace(" 0A ", " 01 "), 13306), None);
     }
 }

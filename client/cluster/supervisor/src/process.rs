@@ -1,12 +1,13 @@
 //! Processes, identified by pid, start time and boot of the machine.
 //!
 //! A pid alone is not enough, because the kernel may give it to another process later. Together with the start time
-//! (field 22 of /proc/PID/stat, in clock ticks since boot) and the id of the boot, it identifies one process for ever.
+//! and the id of the boot, it identifies one process for ever.
 
 pub mod mark;
 pub mod tree;
 
-use rustix::process::{Pid, PidfdFlags, Signal};
+use plait_system::process::{self as system, Handle, arguments, boot_id, stat};
+use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
@@ -15,74 +16,38 @@ use std::time::Duration;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
+pub use plait_system::machine::{busy as machine_busy, written_kib as machine_written};
+pub use plait_system::process::name as name_of;
+
 /// The identity of one process.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Process {
     pub pid: u32,
-    /// Start time, in clock ticks since boot.
+    /// Start time, in a unit of the system.
     pub started: u64,
     /// Id of the machine's boot.
     pub boot: String,
 }
 
-fn boot_id() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
-}
-
-/// Fields of /proc/PID/stat.
-struct Stat {
-    /// True if the process's main thread has exited.
-    zombie: bool,
-    parent: u32,
-    session: u32,
-    threads: u32,
-    /// Start time, in clock ticks since boot.
-    started: u64,
-}
-
-impl Stat {
-    /// `None` if there is no such process.
-    fn of(pid: u32) -> Option<Stat> {
-        Stat::parse(&std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?)
-    }
-
-    fn parse(text: &str) -> Option<Stat> {
-        // The name is in parentheses and may have any characters, so fields are counted after the last parenthesis.
-        let mut fields = text[text.rfind(')')? + 1..].split_whitespace();
-        let zombie = fields.next()? == "Z";
-        let (parent, session) = (fields.next()?.parse().ok()?, fields.nth(1)?.parse().unwrap_or(0));
-        let threads = fields.nth(13)?.parse().ok()?;
-        Some(Stat { zombie, parent, session, threads, started: fields.nth(1)?.parse().ok()? })
-    }
-
-    /// True if any thread still runs. A killed process keeps its ports and locks until its last thread has ended.
-    fn runs(&self) -> bool {
-        !self.zombie || self.threads > 1
-    }
-}
-
 impl Process {
     /// The process that has this pid now. `None`: there is none.
     pub fn now(pid: u32) -> Option<Process> {
-        Some(Process { pid, started: Stat::of(pid)?.started, boot: boot_id() })
+        Some(Process { pid, started: stat(pid)?.started, boot: boot_id() })
     }
 
     pub fn myself() -> Process {
-        Process::now(std::process::id()).expect("a running process is in /proc")
+        Process::now(std::process::id()).expect("this process runs")
     }
 
     /// True if the process still runs.
     pub fn alive(&self) -> bool {
-        self.boot == boot_id()
-            && Stat::of(self.pid).is_some_and(|stat| stat.started == self.started && stat.runs())
+        self.boot == boot_id() && stat(self.pid).is_some_and(|stat| stat.started == self.started && stat.runs)
     }
 
-    /// Sends a signal to this process. Returns false if the process has ended. The pidfd is opened before the
+    /// Sends a signal to this process. Returns false if the process has ended. The handle is opened before the
     /// start time is checked, so the signal cannot reach another process that reuses the pid.
     pub fn signal(&self, signal: Signal) -> bool {
-        let Some(pid) = i32::try_from(self.pid).ok().and_then(Pid::from_raw) else { return false };
-        let Ok(fd) = rustix::process::pidfd_open(pid, PidfdFlags::empty()) else { return false };
-        self.alive() && rustix::process::pidfd_send_signal(fd, signal).is_ok()
+        Handle::open(self.pid).is_some_and(|handle| self.alive() && handle.signal(signal))
     }
 
     /// Waits until the process has ended. Also works for a process that is not a child of the caller.
@@ -91,10 +56,8 @@ impl Process {
         reason = "the new function is unsafe, for descriptors that others may close; this one is owned"
     )]
     pub async fn ended(&self) {
-        let fd = i32::try_from(self.pid).ok().and_then(Pid::from_raw);
-        let fd = fd.and_then(|pid| rustix::process::pidfd_open(pid, PidfdFlags::NONBLOCK).ok());
-        // The pidfd becomes readable when the process ends. To guard against pid reuse, the start time is checked
-        // after the pidfd is opened.
+        // To guard against pid reuse, the start time is checked after the handle is opened.
+        let fd = Handle::open(self.pid).and_then(Handle::into_descriptor);
         if let Some(fd) = fd.filter(|_| self.alive())
             && let Ok(fd) = AsyncFd::with_interest(fd, Interest::READABLE)
         {
@@ -131,20 +94,12 @@ impl Process {
 
     /// User plus system CPU time of the process; `None` if the process has ended.
     pub fn cpu(&self) -> Option<Duration> {
-        self.ticks(11)
+        system::cpu(self.pid)
     }
 
     /// CPU time of the process's terminated children.
     pub fn cpu_of_children(&self) -> Option<Duration> {
-        self.ticks(13)
-    }
-
-    /// Sum of two adjacent fields of /proc/PID/stat, as a duration. `at` is the index of the first field, counted
-    /// after the process name.
-    fn ticks(&self, at: usize) -> Option<Duration> {
-        let text = std::fs::read_to_string(format!("/proc/{}/stat", self.pid)).ok()?;
-        let fields: Vec<&str> = text[text.rfind(')')? + 1..].split_whitespace().collect();
-        Some(ticks(fields.get(at)?.parse::<u64>().ok()? + fields.get(at + 1)?.parse::<u64>().ok()?))
+        system::cpu_of_children(self.pid)
     }
 
     /// True if the command line has these words one after the other.
@@ -156,9 +111,7 @@ impl Process {
 
     /// Memory of the process (proportional set size): shared pages are divided among the processes that share them.
     pub fn pss_bytes(&self) -> Option<u64> {
-        let text = std::fs::read_to_string(format!("/proc/{}/smaps_rollup", self.pid)).ok()?;
-        let line = text.lines().find_map(|line| line.strip_prefix("Pss:"))?;
-        line.trim().strip_suffix("kB")?.trim().parse::<u64>().ok().map(|kib| kib * 1024)
+        system::pss_bytes(self.pid)
     }
 }
 
@@ -171,47 +124,15 @@ pub fn in_new_session(command: &mut std::process::Command) {
     }
 }
 
-/// The command-line arguments of a process. Empty if the process has ended.
-fn arguments(pid: u32) -> Vec<Vec<u8>> {
-    let line = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    line.split(|byte| *byte == 0).map(<[u8]>::to_vec).collect()
-}
-
 /// Finds the processes of `program` whose command line contains `flag` with `path`.
 pub fn with_arguments(program: &str, flag: &str, path: &Path) -> Vec<Process> {
-    let pids = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
     let runs = |pid: &u32| {
         let words = arguments(*pid);
-        let name = Path::new(OsStr::from_bytes(&words[0])).file_name();
+        let name = words.first().and_then(|first| Path::new(OsStr::from_bytes(first)).file_name());
         name.is_some_and(|name| name == program)
             && words.windows(2).any(|pair| pair == [flag.as_bytes(), path.as_os_str().as_bytes()])
     };
-    pids.filter(runs).filter_map(Process::now).filter(Process::alive).collect()
-}
-
-fn ticks(n: u64) -> Duration {
-    Duration::from_millis(n * 1000 / rustix::param::clock_ticks_per_second())
-}
-
-/// CPU time of the whole machine since its start, including the kernel's own work.
-pub fn machine_busy() -> Option<Duration> {
-    let text = std::fs::read_to_string("/proc/stat").ok()?;
-    let fields: Vec<u64> =
-        text.lines().next()?.split_whitespace().skip(1).map_while(|field| field.parse().ok()).collect();
-    // The fields are: user, nice, system, idle, iowait, irq, softirq, steal.
-    Some(ticks([0, 1, 2, 5, 6, 7].iter().filter_map(|at| fields.get(*at)).sum()))
-}
-
-/// KiB that the whole machine has written to its disks since its start.
-pub fn machine_written() -> Option<u64> {
-    let text = std::fs::read_to_string("/proc/vmstat").ok()?;
-    text.lines().find_map(|line| line.strip_prefix("pgpgout ")?.trim().parse().ok())
-}
-
-/// Name of a process's program, for a message.
-pub fn name_of(pid: u32) -> String {
-    std::fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default().trim().to_owned()
+    system::pids().into_iter().filter(runs).filter_map(Process::now).filter(Process::alive).collect()
 }
 
 #[cfg(test)]
@@ -226,18 +147,6 @@ mod tests {
         assert!(!namesake.alive(), "a pid that was used again is another process");
         assert!(!namesake.signal(Signal::TERM), "and gets no signal meant for the first");
         assert!(!Process { boot: "another".into(), ..me }.alive());
-    }
-
-    #[test]
-    fn a_process_runs_until_its_last_thread_has_ended() {
-        let of = |state, threads| {
-            let line = format!("7 (a ) b) {state} 1 7 7 0 -1 4 0 0 0 0 5 6 0 0 20 0 {threads} 0 4242 0 0");
-            let stat = Stat::parse(&line).expect("it is a line of the kernel's");
-            assert_eq!(stat.started, 4242);
-            stat.runs()
-        };
-        assert!(of('S', 1) && of('Z', 3));
-        assert!(!of('Z', 1));
     }
 
     #[test]

@@ -275,9 +275,7 @@ pub fn run(place: Place, birth: Birth) -> Res<()> {
     // nodes.
     let _ = rustix::process::setsid();
     // Each connection through a front door takes two file descriptors.
-    let files = rustix::process::Resource::Nofile;
-    let maximum = rustix::process::getrlimit(files).maximum;
-    let _ = rustix::process::setrlimit(files, rustix::process::Rlimit { current: maximum, maximum });
+    let _ = plait_system::file::raise_open_files();
     let Some(_lock) = lock(&place)? else {
         return Err(Fail::state(
             "this cluster has a supervisor already",

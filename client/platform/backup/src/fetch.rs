@@ -73,7 +73,7 @@ mod tests {
         std::fs::create_dir_all(dir.join("sql")).unwrap();
         std::fs::write(dir.join("small"), "seven..").unwrap();
         let table = File::create(dir.join("sql/table")).unwrap();
-        rustix::fs::fallocate(&table, rustix::fs::FallocateFlags::empty(), 0, 16 << 20).unwrap();
+        plait_system::file::reserve(&table, 0, 16 << 20).or_else(|_| table.set_len(16 << 20)).unwrap();
         for at in [4 << 20, 14 << 20] {
             table.write_all_at(&vec![1; 2 << 20], at).unwrap();
         }

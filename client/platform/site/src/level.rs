@@ -26,7 +26,6 @@ use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Check, Program};
 use plait_control::version::Version;
-use rustix::fs::StatVfsMountFlags;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
@@ -107,7 +106,7 @@ impl Unit {
         let Program { program, directory, .. } = &mut self.program;
         let is_packaged = program.canonicalize().is_ok_and(|real| real.starts_with("/usr/bin"));
         let disk = directory.ancestors().find_map(|dir| rustix::fs::statvfs(dir).ok());
-        if is_packaged && disk.is_some_and(|disk| !disk.f_flag.contains(StatVfsMountFlags::NOEXEC)) {
+        if is_packaged && disk.is_some_and(|disk| !plait_system::file::forbids_programs(&disk)) {
             let copy = directory.join(program.file_name().unwrap_or_default());
             self.original = Some(std::mem::replace(program, copy));
         }

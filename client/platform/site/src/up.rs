@@ -134,6 +134,11 @@ pub struct Up {
 }
 
 pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
+    if !plait_system::IS_LINUX {
+        let why = "it mounts the shared files, and listens on several loopback addresses";
+        return Err(Fail::unfit("a site needs Linux", why).next(plait_system::USE_LINUX));
+    }
+
     let (began, place) = (Instant::now(), &ctx.place);
     let site = describe(Site::load(place)?.map_or_else(Site::new, Ok)?, options)?;
     if place.dir().to_str().is_none_or(|dir| dir.contains(':')) {

@@ -35,7 +35,7 @@ pub fn alone(server: &Server) -> Res<Option<Alone>> {
 
 /// Returns a subdirectory of the temporary directory. Only the current user can change it.
 fn private_dir() -> std::io::Result<PathBuf> {
-    let me = std::fs::metadata("/proc/self")?.uid();
+    let me = rustix::process::geteuid().as_raw();
     let dir = std::env::temp_dir().join(format!("plait-{me}"));
     match DirBuilder::new().mode(0o700).create(&dir) {
         Err(why) if why.kind() != ErrorKind::AlreadyExists => return Err(why),

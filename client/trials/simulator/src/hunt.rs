@@ -367,9 +367,6 @@ fn coverage(sum: &Sum, cpu: f64) {
 
 /// CPU time of this process so far.
 fn cpu_seconds() -> f64 {
-    // utime and stime are the 14th and 15th fields, counted in hundredths of a second on every Linux.
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    let after = stat.rsplit_once(')').map_or("", |(_, rest)| rest);
-    let ticks: u64 = after.split_whitespace().skip(11).take(2).filter_map(|n| n.parse::<u64>().ok()).sum();
-    ticks as f64 / 100.0
+    let (user, system) = plait_system::clock::process_cpu();
+    (user + system).as_secs_f64()
 }

@@ -1,28 +1,20 @@
 //! Finds connections that go to a node's own port, past the front doors, where no failure can reach them.
 //!
 //! The kernel lists each open connection, and each closed one for another minute (TIME_WAIT). So this needs nothing
-//! from the servers, and works for Plait's and the real ones.
+//! from the servers, and works for Plait's and the real ones. On macOS, only open ones are seen.
 
 use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use plait_control::process;
+use plait_system::sockets::{State, Tcp, holders, tcp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// The doors of a node that applications use.
 const DOORS: [&str; 3] = ["sql", "cache", "replica"];
-const ESTABLISHED: &str = "01";
-const TIME_WAIT: &str = "06";
-const LISTENING: &str = "0A";
-/// The end of an address in 127.0.0.0/8. The kernel writes its bytes in reverse.
-const LOOPBACK: &str = "7F:";
-/// No socket has this inode.
+/// No socket has this id.
 const REMOTE: u64 = 0;
-/// The flag of a Unix socket that listens.
-const ACCEPTING: &str = "00010000";
-/// The unit of the kernel's timers in these tables.
-const TICK: Duration = Duration::from_millis(10);
 /// The kernel reuses the ports of a closed connection after a second at the earliest. Half of that allows for rounding.
 const REUSE_AFTER: Duration = Duration::from_millis(500);
 
@@ -31,64 +23,32 @@ const REUSE_AFTER: Duration = Duration::from_millis(500);
 pub(crate) struct Socket {
     /// The port of the client, and that of the node.
     ports: (u16, u16),
-    /// The inode, if this is the client's end and the connection is open. A client on another host has [`REMOTE`].
+    /// The id, if this is the client's end and the connection is open. A client on another host has [`REMOTE`].
     open_as: Option<u64>,
     /// When the kernel will forget the connection, if it is closed.
     expires: Option<Instant>,
 }
 
-/// Reads a line of /proc/net/tcp, as it was at `read_at`.
-fn socket(line: &str, read_at: Instant, is_door: impl Fn(u16) -> bool) -> Option<Socket> {
-    let fields: Vec<&str> = line.split_whitespace().collect();
-    let port = |at: usize| u16::from_str_radix(fields.get(at)?.rsplit_once(':')?.1, 16).ok();
-    let (own, other) = (port(1)?, port(2).filter(|port| *port != 0)?);
-    let ticks_left = u32::from_str_radix(fields.get(5)?.split_once(':')?.1, 16).ok()?;
-    if fields[3] == TIME_WAIT && ticks_left == 0 {
+/// Judges a socket that was listed at `read_at`.
+fn socket(found: Tcp, read_at: Instant, is_door: impl Fn(u16) -> bool) -> Option<Socket> {
+    let (own, other, is_open) = (found.own.port(), found.peer?, found.state == State::Established);
+    let expires = match found.state {
         // The kernel removes an expired connection some seconds late. Its expiry would seem to move.
-        return None;
-    }
-    let expires = (fields[3] == TIME_WAIT).then(|| read_at + TICK * ticks_left);
-
-    if is_door(other) {
-        let inode = fields.get(9)?.parse().ok().filter(|_| fields[3] == ESTABLISHED);
-        Some(Socket { ports: (own, other), open_as: inode, expires })
-    } else {
-        let is_remote = fields[3] == ESTABLISHED && !fields[2].contains(LOOPBACK);
-        is_door(own).then_some(Socket { ports: (other, own), open_as: is_remote.then_some(REMOTE), expires })
-    }
-}
-
-/// The process that has each socket open.
-pub(crate) fn holders() -> BTreeMap<u64, u32> {
-    let mut holders = BTreeMap::new();
-    for entry in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = entry.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-        holders.extend(process::mark::sockets(pid).into_iter().map(|inode| (inode, pid)));
-    }
-    holders
-}
-
-/// The inodes of all sockets that wait for clients, in the network namespace of a process.
-pub(crate) fn listening(pid: u32) -> BTreeSet<u64> {
-    let mut inodes = BTreeSet::new();
-    for (table, state, inode_at) in [("tcp", LISTENING, 9), ("tcp6", LISTENING, 9), ("unix", ACCEPTING, 6)] {
-        let table = std::fs::read_to_string(format!("/proc/{pid}/net/{table}")).unwrap_or_default();
-        let lines = table.lines().filter(|line| line.split_whitespace().nth(3) == Some(state));
-        inodes.extend(lines.filter_map(|line| line.split_whitespace().nth(inode_at)?.parse::<u64>().ok()));
-    }
-    inodes
-}
-
-/// The inode of the socket that waits for clients at each port.
-pub(crate) fn listeners() -> BTreeMap<u16, u64> {
-    let listener = |line: &str| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let port = u16::from_str_radix(fields.get(1)?.rsplit_once(':')?.1, 16).ok()?;
-        Some((port, fields.get(9)?.parse().ok()?)).filter(|_| fields[3] == LISTENING)
+        State::TimeWait(Duration::ZERO) => return None,
+        State::TimeWait(left) => Some(read_at + left),
+        _ => None,
     };
-    let tables: String =
-        ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(std::fs::read_to_string).collect();
-    tables.lines().filter_map(listener).collect()
+
+    if is_door(other.port()) {
+        Some(Socket { ports: (own, other.port()), open_as: is_open.then_some(found.id), expires })
+    } else {
+        let is_remote = is_open && !other.ip().is_loopback();
+        is_door(own).then_some(Socket {
+            ports: (other.port(), own),
+            open_as: is_remote.then_some(REMOTE),
+            expires,
+        })
+    }
 }
 
 /// The connections to the nodes' ports at one moment.
@@ -133,10 +93,7 @@ impl Sockets {
 
     pub fn read(&self) -> Vec<Socket> {
         let began = Instant::now();
-        let tables =
-            ["/proc/net/tcp", "/proc/net/tcp6"].map(|path| std::fs::read_to_string(path).unwrap_or_default());
-        let lines = tables.iter().flat_map(|table| table.lines());
-        lines.filter_map(|line| socket(line, began, |port| self.doors.contains_key(&port))).collect()
+        tcp().filter_map(|found| socket(found, began, |port| self.doors.contains_key(&port))).collect()
     }
 
     /// Names the ports that others than Plait have used since then, or keep open. `of_doors` are the front doors' own ports.
@@ -162,32 +119,36 @@ impl Sockets {
     }
 }
 
+#[cfg(test)]
+fn between(own: u16, other: u16, state: State) -> Tcp {
+    let address = |port| std::net::SocketAddr::from(([127, 0, 0, 1], port));
+    Tcp { own: address(own), peer: (other != 0).then(|| address(other)), state, id: 42 }
+}
+
 #[test]
 fn either_end_of_a_connection_names_it() {
-    let line = |own: &str, other: &str, state: &str| {
-        format!("3: 0100007F:{own} 0100007F:{other} {state} 0:0 03:1 0 0 0 42 1")
-    };
-    let now = Instant::now();
-    let read = |line: String| socket(&line, now, |port| port == 0x33ff);
+    let (now, left) = (Instant::now(), Duration::from_millis(10));
+    let read = |own, other, state| socket(between(own, other, state), now, |port| port == 0x33ff);
     assert_eq!(
-        read(line("A000", "33FF", "01")),
+        read(0xa000, 0x33ff, State::Established),
         Some(Socket { ports: (0xa000, 0x33ff), open_as: Some(42), expires: None })
     );
     assert_eq!(
-        read(line("33FF", "A000", "06")),
-        Some(Socket { ports: (0xa000, 0x33ff), open_as: None, expires: Some(now + TICK) })
+        read(0x33ff, 0xa000, State::TimeWait(left)),
+        Some(Socket { ports: (0xa000, 0x33ff), open_as: None, expires: Some(now + left) })
     );
-    assert_eq!(read(line("33FF", "A000", "06").replace("03:1", "03:0")), None);
-    assert_eq!([read(line("33FF", "0000", "0A")), read(line("A000", "0050", "01"))], [None, None]);
+    assert_eq!(read(0x33ff, 0xa000, State::TimeWait(Duration::ZERO)), None);
+    assert_eq!([read(0x33ff, 0, State::Listening), read(0xa000, 80, State::Established)], [None, None]);
 }
 
 #[test]
 fn a_connection_with_the_ports_of_a_closed_one_is_new() {
     let began = Instant::now();
-    let seen = |second: u64, state: &str, seconds_left: u32| {
-        let line =
-            format!("3: 0100007F:A000 0100007F:33FF {state} 0:0 03:{:X} 0 0 0 0 1", seconds_left * 100);
-        socket(&line, began + Duration::from_secs(second), |port| port == 0x33ff).unwrap()
+    let (open, closed) =
+        (State::Established, |seconds_left| State::TimeWait(Duration::from_secs(seconds_left)));
+    let seen = |second: u64, state: State| {
+        socket(between(0xa000, 0x33ff, state), began + Duration::from_secs(second), |port| port == 0x33ff)
+            .unwrap()
     };
     let is_new = |before: &[Socket], after: Socket| {
         let mut sockets = Sockets { doors: BTreeMap::new(), known: BTreeMap::new() };
@@ -195,10 +156,10 @@ fn a_connection_with_the_ports_of_a_closed_one_is_new() {
         sockets.is_new(&after)
     };
 
-    assert!(is_new(&[], seen(5, TIME_WAIT, 56)));
-    assert!(is_new(&[seen(0, TIME_WAIT, 59)], seen(5, TIME_WAIT, 55)));
-    assert!(is_new(&[seen(0, TIME_WAIT, 59)], seen(5, ESTABLISHED, 0)));
-    assert!(!is_new(&[seen(0, TIME_WAIT, 59)], seen(5, TIME_WAIT, 54)));
-    assert!(!is_new(&[seen(0, ESTABLISHED, 0)], seen(5, TIME_WAIT, 56)));
-    assert!(!is_new(&[seen(0, ESTABLISHED, 0), seen(0, TIME_WAIT, 60)], seen(5, TIME_WAIT, 59)));
+    assert!(is_new(&[], seen(5, closed(56))));
+    assert!(is_new(&[seen(0, closed(59))], seen(5, closed(55))));
+    assert!(is_new(&[seen(0, closed(59))], seen(5, open)));
+    assert!(!is_new(&[seen(0, closed(59))], seen(5, closed(54))));
+    assert!(!is_new(&[seen(0, open)], seen(5, closed(56))));
+    assert!(!is_new(&[seen(0, open), seen(0, closed(60))], seen(5, closed(59))));
 }

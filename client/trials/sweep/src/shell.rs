@@ -140,10 +140,9 @@ impl Shell {
 
     fn start(&self, line: &str, order: &str) -> io::Result<(tokio::process::Child, Receiver)> {
         let (output, writer) = io::pipe()?;
-        let mut command = std::process::Command::new("/bin/sh");
-        command.args(["-c", line]).envs(self.variables.iter().cloned());
+        let mut command = self.mark().shell(line, self.role);
+        command.envs(self.variables.iter().cloned());
         command.env("PLAIT_ORDER", order);
-        self.mark().give(&mut command, self.role);
         command.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer);
         process::in_new_session(&mut command);
 

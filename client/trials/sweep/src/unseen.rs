@@ -93,6 +93,7 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
             runner.connections.contains(&Seen::Forbidden),
             "other servers, because the system hides the sockets".to_owned(),
         ),
+        (!plait_system::IS_LINUX, "short connections past the proxies, which only Linux lists".to_owned()),
         (
             baseline.requests.iter().any(|it| it.client == Client::Other && it.commits)
                 && runner.naming.tells_clients_apart,

@@ -1,11 +1,9 @@
 //! Keeps the commands of `--worker` running, as systemd's `Restart=on-failure` would.
 
-use crate::bypass::listening;
 use crate::proxy::Proxy;
 use crate::shell::{Exit, Shell};
 use plait_control::aim::plain;
 use plait_control::fail::{Fail, Res};
-use plait_control::process::mark::sockets;
 use plait_control::{home, text};
 use std::cell::{Cell, RefCell};
 use std::path::Path;
@@ -85,7 +83,7 @@ impl Worker {
 
     /// True if it has opened a port or a socket for clients of its own.
     pub fn listens(&self) -> bool {
-        self.pids().into_iter().any(|pid| !sockets(pid).is_disjoint(&listening(pid)))
+        self.pids().into_iter().any(plait_system::sockets::listens)
     }
 
     /// True if it has ended with exit code 0, and has left no daemon.

@@ -88,6 +88,8 @@ sites! {
     ApplyAwaitsMemory: Delay, 500;
     /// A follower drops entries, as if it had too many that it has not applied.
     BacklogDropped: Delay, 4;
+    /// The first request for a chunk is lost on its way.
+    FetchLost: Delay, 700;
 
     /// A statement is undone to wait for memory.
     MemoryAwaited: Rerun, 300;

@@ -7,12 +7,10 @@ use anyhow::{Context, Result, anyhow, bail};
 use plait_base::Digest;
 use plait_replica::BACKUP_CONTENTS_MAX;
 use plait_replica::tree::{Answer, Attr, Ino, Kind, Part, Query, Tree};
-use rustix::fs::{Advice, fadvise};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io::{BufWriter, Write};
-use std::num::NonZeroU64;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
 use std::path::Path;
@@ -147,8 +145,7 @@ impl Dump<'_> {
             let from = part.from.map_or(0, |(_, from)| from as usize);
             let bytes = content.get(from..from + part.bytes as usize).context("a content is too short")?;
             plain.0.write_all_at(bytes, part.at)?;
-            // This starts the writing to the disk, and does not wait for it.
-            let _ = fadvise(&plain.0, part.at, NonZeroU64::new(part.bytes), Advice::DontNeed);
+            plait_system::file::start_writing(&plain.0, part.at, part.bytes);
         }
         // A node's log may be on the same disk. Its syncs would wait for all that the kernel writes at one time.
         self.parts.last().map_or(Ok(()), |(plain, _)| plain.0.sync_data())?;

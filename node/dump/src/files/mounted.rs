@@ -5,7 +5,7 @@ use crate::manifest::Text;
 use crate::source::NodeLost;
 use anyhow::{Context, Result, ensure};
 use plait_replica::tree::Kind;
-use rustix::fs::{self as sys, AtFlags, CWD, FileType, Mode, Timespec, Timestamps, XattrFlags};
+use rustix::fs::{self as sys, AtFlags, CWD, FileType, Timespec, Timestamps, XattrFlags};
 use rustix::io::Errno;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -125,7 +125,7 @@ impl Walk<'_> {
     fn one(&mut self, path: &[u8]) -> io::Result<Line> {
         let (from, plain) = (self.mount.join(OsStr::from_bytes(path)), place(self.dir, path));
         let facts = fs::symlink_metadata(&from)?;
-        let at = TYPES.iter().position(|it| *it == FileType::from_raw_mode(facts.mode()));
+        let at = TYPES.iter().position(|it| *it == FileType::from_raw_mode(facts.mode() as sys::RawMode));
         let (kind, word) = KINDS[at.ok_or(Errno::INVAL)?];
         let ns = |seconds: i64, rest: i64| seconds.saturating_mul(SECOND_NS).saturating_add(rest);
         let first = self.linked.get(&facts.ino()).cloned();
@@ -235,7 +235,7 @@ fn make(mount: &Path, line: &Line, dir: &Path) -> Result<()> {
         (Kind::Link, _) => {
             symlink(OsStr::from_bytes(line.target.as_ref().context("it has no target")?.bytes()), &path)?;
         }
-        _ => sys::mknodat(CWD, &path, TYPES[at], Mode::RUSR, line.device.unwrap_or_default().into())?,
+        _ => plait_system::file::make_special(&path, TYPES[at], line.device.unwrap_or_default())?,
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::fs;
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 /// Unit of direct I/O, in bytes: at least one sector of any disk.
@@ -59,8 +59,7 @@ impl LogFile {
     }
 
     fn new(file: fs::File, path: &Path, bytes: u64, zeros_from: u64) -> LogFile {
-        let past_cache =
-            || fs::OpenOptions::new().read(true).write(true).custom_flags(libc::O_DIRECT).open(path).ok();
+        let past_cache = || plait_system::file::open_direct(path, 0).ok();
         let direct = if bytes.is_multiple_of(BLOCK) { past_cache() } else { None };
         let direct = direct.map(|file| Direct {
             file,
@@ -222,7 +221,7 @@ mod tests {
                 assert!(fs::read(&path).unwrap() == model, "round {round}, write {n}");
                 end = at + len;
             }
-            assert!(log.direct.is_some(), "it is still past the cache");
+            assert_eq!(log.direct.is_some(), plait_system::IS_LINUX, "it is still past the cache");
         }
     }
 

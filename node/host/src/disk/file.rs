@@ -16,7 +16,6 @@ use super::{Done, Figures, Report, power};
 use crate::sys;
 use plait_base::Bytes;
 use plait_base::disk::{self, File, Op, Persist};
-use rustix::fs::FallocateFlags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io;
@@ -499,7 +498,7 @@ impl Worker {
         let is_segment = matches!(file, File::Segment(_));
         let is_flood = is_segment && self.spare.created.is_some_and(|(at, _)| at.elapsed() < FLOOD);
         let complete = |handle: &fs::File| {
-            let reserve = || rustix::fs::fallocate(handle, FallocateFlags::empty(), filled, bytes - filled);
+            let reserve = || plait_system::file::reserve(handle, filled, bytes - filled);
             if is_flood && reserve().is_ok() {
                 Ok(filled..bytes)
             } else {

@@ -3,6 +3,7 @@
 use super::Drive;
 use plait_base::{Mono, Now, Slot};
 use plait_replica::cache::{Facts, Peer};
+use plait_system::{clock, machine, memory};
 use std::time::Duration;
 
 const RENEW_EVERY: Duration = Duration::from_secs(1);
@@ -16,25 +17,13 @@ pub struct Probe {
     pub process: fn(&mut Facts),
 }
 
-/// Fills `facts` with information about this process from `/proc`.
+/// Fills `facts` with information about this process.
 pub fn of_this_process(facts: &mut Facts) {
-    let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();
-    let kib = |text: &str, name: &str| {
-        let line = text.lines().find_map(|line| line.strip_prefix(name));
-        line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok()).unwrap_or_default() << 10
-    };
     facts.process = std::process::id();
-    facts.system = format!("Linux {}", read("/proc/sys/kernel/osrelease").trim());
-    facts.resident = kib(&read("/proc/self/status"), "VmRSS:");
-    facts.installed = kib(&read("/proc/meminfo"), "MemTotal:");
-    // Field positions start after the program name, which ends at the last parenthesis. One tick is 10 ms.
-    let stat = read("/proc/self/stat");
-    let fields: Vec<&str> = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace().collect();
-    let time = |at: usize| {
-        let ticks = fields.get(at).and_then(|ticks| ticks.parse::<u64>().ok());
-        Duration::from_millis(10 * ticks.unwrap_or_default())
-    };
-    (facts.cpu_user, facts.cpu_system) = (time(11), time(12));
+    facts.system = machine::kernel();
+    facts.resident = memory::sizes(facts.process).unwrap_or_default().resident;
+    facts.installed = machine::memory_bytes().unwrap_or_default();
+    (facts.cpu_user, facts.cpu_system) = clock::process_cpu();
 }
 
 impl Drive {

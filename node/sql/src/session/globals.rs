@@ -35,8 +35,7 @@ const TUNING_OPTIONS: [(&str, Option<&str>); 16] = [
 const STRICT_OPTIONS: [&str; 2] = ["init_connect", "local_infile"];
 
 /// More variables that `SET GLOBAL` changes on one node, beside the [configured](CONFIGURED_GLOBALS) ones.
-const NODE_GLOBALS: [&str; 8] = [
-    "group_concat_max_len",
+const NODE_GLOBALS: [&str; 7] = [
     "innodb_lock_wait_timeout",
     "interactive_timeout",
     "lock_wait_timeout",
@@ -56,10 +55,11 @@ fn normalised(text: &str) -> String {
 }
 
 /// The variables that a node's configuration can set, each with its key there.
-pub const CONFIGURED_GLOBALS: [(&str, &str); 3] = [
+pub const CONFIGURED_GLOBALS: [(&str, &str); 4] = [
     ("time_zone", "sql.time_zone"),
     ("sql_mode", "sql.mode"),
     ("transaction_isolation", "sql.transaction_isolation"),
+    ("group_concat_max_len", "sql.group_concat_max_len"),
 ];
 
 /// Values of system variables, by name. Each has been checked.

@@ -2,6 +2,7 @@
 
 use crate::cli::Ctx;
 use plait_control::fail::Code;
+use plait_system::clock::thread_cpu;
 use serde_json::json;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -10,20 +11,14 @@ const SAMPLE: Duration = Duration::from_millis(500);
 /// The machine is starved if a busy thread gets less than one such part of a processor, at a timing scale of 1.
 const PARTS_MAX: u32 = 4;
 
-/// The CPU time of this thread; `None` if the kernel does not count it.
-fn cpu_time() -> Option<Duration> {
-    let counts = std::fs::read_to_string("/proc/thread-self/schedstat").ok()?;
-    Some(Duration::from_nanos(counts.split(' ').next()?.parse().ok()?))
-}
-
 /// Keeps this thread busy for half a second, and sees how much of that it has really run.
 pub(super) fn is_starved(timing_scale: u32) -> bool {
-    let Some(before) = cpu_time() else { return false };
+    let before = thread_cpu();
     let began = Instant::now();
     while began.elapsed() < SAMPLE {
         std::hint::spin_loop();
     }
-    cpu_time().is_some_and(|after| (after - before) * PARTS_MAX * timing_scale < began.elapsed())
+    (thread_cpu() - before) * PARTS_MAX * timing_scale < began.elapsed()
 }
 
 /// Says that the grade is unknown. `reason` is what the grader has seen.

@@ -1,6 +1,7 @@
 //! Gives the command of `plait run` the signals that it would get without Plait.
 
 use libc::{SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2, c_int};
+use plait_system::signal::{is_from_keyboard, is_ignored};
 use std::io;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, ExitStatus};
@@ -25,11 +26,7 @@ fn bit(signal: c_int) -> u64 {
 impl Ignored {
     /// Call it before anything listens for a signal.
     pub fn now() -> Ignored {
-        let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-        let mask = status
-            .lines()
-            .find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-        Ignored(mask.unwrap_or(0))
+        Ignored(PASSED_ON.into_iter().filter(|signal| is_ignored(*signal)).map(bit).sum())
     }
 }
 
@@ -45,7 +42,7 @@ fn pass_pending() {
 fn handle(info: &libc::siginfo_t) {
     CAME.fetch_or(bit(info.si_signo), SeqCst);
     // A terminal sends its keys' signals to the command too.
-    if info.si_code != libc::SI_KERNEL || ![SIGINT, SIGQUIT].contains(&info.si_signo) {
+    if !is_from_keyboard(info) {
         PENDING.fetch_or(bit(info.si_signo), SeqCst);
         pass_pending();
     }

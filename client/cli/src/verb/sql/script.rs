@@ -4,8 +4,9 @@ use super::progress::Progress;
 use super::session::Session;
 use super::{execute, input, open, show, unclear};
 use crate::cli::Ctx;
-use plait_control::cluster::Cluster;
+use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::service::SqlSession;
 use plait_control::slot::Slot;
 use plait_library::{Answer, Value, Warning};
 use plait_wire::mysql::split::{Item, Splitter, Statement};
@@ -32,6 +33,7 @@ pub(crate) struct Script<'a> {
     output: Output<'a>,
     /// Statements with which each of the script's sessions begins.
     setup: Vec<String>,
+    root_password: Option<String>,
 }
 
 /// A name in backticks.
@@ -62,7 +64,21 @@ fn located(place: &str, fail: Fail) -> Fail {
 impl<'a> Script<'a> {
     pub async fn open(ctx: &'a Ctx, slot: Slot, uses_proxy: bool, output: Output<'a>) -> Res<Script<'a>> {
         let session = open(ctx, &Cluster::load(&ctx.place)?, slot, uses_proxy).await?;
-        Ok(Script { ctx, slot, uses_proxy, session, output, setup: Vec::new() })
+        Ok(Script { ctx, slot, uses_proxy, session, output, setup: Vec::new(), root_password: None })
+    }
+
+    /// Goes on as root, also after each `connect`. If a script has changed that account, the session stays as it is.
+    pub async fn become_root(&mut self, password: &str) -> Res<()> {
+        self.root_password = Some(password.to_owned());
+
+        let (place, patience) = (&self.ctx.place, self.ctx.patience(super::STATEMENT_MAX));
+        let login = Login { user: "root".to_owned(), password: password.to_owned(), ..Login::told(place)? };
+        let opened =
+            SqlSession::log_in(place, Cluster::load(place)?.block().sql(self.slot), login, patience).await?;
+        if let Ok(session) = async { Session::open(opened?).await }.await {
+            self.session = session;
+        }
+        Ok(())
     }
 
     pub fn is_gone(&self) -> bool {
@@ -148,6 +164,9 @@ impl<'a> Script<'a> {
     async fn connect(&mut self) -> Res<()> {
         let database = self.ask("SELECT DATABASE()").await?;
         self.session = open(self.ctx, &Cluster::load(&self.ctx.place)?, self.slot, self.uses_proxy).await?;
+        if let Some(password) = self.root_password.clone() {
+            self.become_root(&password).await?;
+        }
 
         let selection = match database {
             Some(Value::Text(name)) => Some(format!("USE {}", quoted_name(&name))),

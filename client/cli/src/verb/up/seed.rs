@@ -11,6 +11,7 @@ use plait_control::slot::Slot;
 use plait_control::text::counted;
 use plait_library::Warning;
 use plait_wire::mysql::split::Splitter;
+use shell::Shell;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
@@ -40,6 +41,10 @@ pub(crate) struct Seed {
     pub statements: Vec<(&'static str, String)>,
     /// The variables for shell scripts in the directory; `None` if such scripts are refused.
     pub shell_variables: Option<Vec<(String, String)>>,
+    /// The password of the account root, if the statements make one. The files are then loaded as root.
+    pub root_password: Option<String>,
+    /// The default user of the image's clients.
+    pub client_user: Option<&'static str>,
 }
 
 fn has_ending(path: &Path, endings: &[&str]) -> bool {
@@ -77,7 +82,14 @@ impl Seed {
                 .next("convert the file, or move it away"));
         }
 
-        let is_other = |path: &mut PathBuf| !has_ending(path, &LOADED) && !has_ending(path, &SHELL_SCRIPT);
+        // MariaDB's image ignores a name like `old.SQL`.
+        let is_like_mariadb = self.shell_variables.as_ref().is_some_and(|variables| !variables.is_empty());
+        let is_other = |path: &mut PathBuf| {
+            let mut endings = LOADED.iter().chain(&SHELL_SCRIPT);
+            endings.all(|it| {
+                if is_like_mariadb { !path.to_string_lossy().ends_with(it) } else { !has_ending(path, &[it]) }
+            })
+        };
         for other in paths.extract_if(.., is_other) {
             ctx.say.note(&format!("{} is no SQL file, and is not loaded", other.display()));
         }
@@ -103,7 +115,8 @@ impl Seed {
         }
 
         init::if_new(&ctx.control(), options, &self.birth, async |place| {
-            Loader { seed: self, ctx: &ctx.at(place.clone()), has_strided_ids: false }.fill(&files).await
+            let (ctx, database) = (&ctx.at(place.clone()), self.database.clone());
+            Loader { seed: self, ctx, database, shell: None, has_strided_ids: false }.fill(&files).await
         })
         .await
     }
@@ -113,6 +126,9 @@ impl Seed {
 struct Loader<'a> {
     seed: &'a Seed,
     ctx: &'a Ctx,
+    /// The database in which the next file begins. A shell script can change it.
+    database: Option<String>,
+    shell: Option<Shell>,
     /// True once a file has generated ids in steps of three.
     has_strided_ids: bool,
 }
@@ -132,7 +148,7 @@ impl Loader<'_> {
             let step = control.step("init", format!("loading {}", path.display()));
             match &self.seed.shell_variables {
                 Some(variables) if has_ending(path, &SHELL_SCRIPT) => {
-                    shell::run(self.ctx, path, variables).await?;
+                    self.run_in_shell(path, variables).await?;
                     self.look_at_ids(&mut script).await;
                 }
                 _ => self.load(path).await?,
@@ -142,6 +158,14 @@ impl Loader<'_> {
 
         if self.has_strided_ids {
             self.ctx.say.note(&format!("{STRIDE}. If they do, make the cluster again with {STRIDE_REMEDY}"));
+        }
+        Ok(())
+    }
+
+    async fn run_in_shell(&mut self, path: &Path, variables: &[(String, String)]) -> Res<()> {
+        let mut shell = self.shell.take().map_or_else(|| Shell::start(self.ctx, variables), Ok)?;
+        if let Some(database) = shell.run(path).await? {
+            (self.database, self.shell) = (Some(database).filter(|name| !name.is_empty()), Some(shell));
         }
         Ok(())
     }
@@ -165,10 +189,13 @@ impl Loader<'_> {
         };
 
         let mut script = Script::open(ctx, Slot::ALL[0], false, Output::Warnings(&mut show)).await?;
+        if let Some(password) = &self.seed.root_password {
+            script.become_root(password).await?;
+        }
         if self.seed.birth.has_consecutive_ids {
             script.set_up("SET auto_increment_increment = 1".to_owned()).await?;
         }
-        if let Some(database) = &self.seed.database {
+        if let Some(database) = &self.database {
             script.ask(&format!("USE {}", quoted_name(database))).await?;
         }
 

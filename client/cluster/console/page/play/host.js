@@ -17,6 +17,20 @@ function startWorker() {
 
 let worker = hosts.includes("native") ? null : startWorker();
 
+/** In a container, `plait play` prints a token. It leaves the address here, so that a shared link lacks it. @returns {string} */
+function takeToken() {
+  const given = new URLSearchParams(location.search).get("token");
+  if (given) history.replaceState(null, "", location.pathname + location.hash);
+  try {
+    if (given) localStorage.setItem("plait-play-token", given);
+    return given ?? localStorage.getItem("plait-play-token") ?? "";
+  } catch {
+    return given ?? "";
+  }
+}
+
+const token = worker ? "" : takeToken();
+
 export const hasModule = hosts.includes("module");
 
 /** A defect of Plait, which the same run brings about again. */
@@ -28,8 +42,8 @@ export const errorOf = ({ what, why, next }) => new Error(`${what}: ${why}${next
 /** @param {PlayRequest} request @returns {Promise<PlayAnswer>} */
 function send(request) {
   return new Promise((done, fail) => {
-    const gone = () => fail(new Error(worker ? "the page's worker can't be run. Reload the page." : "plait play does not answer. Start it again, and reload the page."));
-    if (!worker) return void fetch(`api/play?tab=${tab}`, { method: "POST", body: JSON.stringify(request) }).then((answer) => answer.json()).then(done, gone);
+    const gone = () => fail(new Error(worker ? "the page's worker can't be run. Reload the page." : "plait play does not answer. Start it again, and open the address that it prints."));
+    if (!worker) return void fetch(`api/play?tab=${tab}&token=${encodeURIComponent(token)}`, { method: "POST", body: JSON.stringify(request) }).then((answer) => answer.json()).then(done, gone);
     const { port1, port2 } = new MessageChannel();
     port1.onmessage = ({ data }) => [port1.close(), done(data)];
     worker.onerror = gone;

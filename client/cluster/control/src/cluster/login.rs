@@ -41,9 +41,15 @@ impl Login {
         Ok(auth.then(|| text("cache.password").unwrap_or_else(|| "plait".to_owned())))
     }
 
-    /// True if a MySQL client's session begins with another database, time zone, mode or isolation level than a plain one of gRPC.
+    /// True if a MySQL client's session begins with another database, or other defaults, than a plain one of gRPC.
     pub fn has_own_defaults(place: &Place) -> Res<bool> {
-        let keys = ["sql.database", "sql.time_zone", "sql.mode", "sql.transaction_isolation"];
+        let keys = [
+            "sql.database",
+            "sql.time_zone",
+            "sql.mode",
+            "sql.transaction_isolation",
+            "sql.group_concat_max_len",
+        ];
         Ok(Login::settings(place)?.iter().any(|setting| keys.contains(&setting.key.as_str())))
     }
 

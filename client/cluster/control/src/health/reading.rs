@@ -136,7 +136,10 @@ impl Reading {
         let has_defect = !states.is_whole() || services.iter().any(|it| it.level != Level::Good);
         let level = Level::of(services.iter().all(|it| it.available), has_defect);
 
-        let next = next_steps(ctx, states, level, blockers.len(), &findings);
+        // Several nodes may have the same one.
+        let blockers =
+            findings.iter().filter(|it| blockers.iter().any(|blocker| blocker.found == it.found)).count();
+        let next = next_steps(ctx, states, level, blockers, &findings);
         let (sentence, notice) = sentence::both(states, level, &services, &findings, next.first());
         Reading { level, sentence, notice, services, findings, next }
     }

@@ -140,8 +140,7 @@ fn machine_checks(ctx: &Context, put: &mut impl FnMut(Mark, &'static str, String
             Some("--data-dir DIR".into()),
         ),
     }
-    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile);
-    let files = limit.maximum.unwrap_or(u64::MAX);
+    let files = plait_system::file::open_files_max();
     put(
         if files < FILES_MIN { Mark::Warn } else { Mark::Good },
         "descriptors",

@@ -4,6 +4,7 @@
 
 use crate::account::{Account, NodeStatus, Reads, statuses};
 use crate::context::Context;
+use crate::exposure::is_in_image;
 pub use crate::fail::Finding;
 use crate::home;
 use crate::slot::Slot;
@@ -240,6 +241,14 @@ fn memory_is(ctx: &Context, accounts: &[Account], state: &str) -> Finding {
     let (bytes, max) = memory(accounts).unwrap_or_default();
     let restart = if crate::cluster::slots(&ctx.place).len() == 1 { "up" } else { "rotate" };
     let raise = ctx.command(&format!("{restart} --set sql.memory_bytes_max={}", 2 * bytes.max(max)));
+    let is_chosen =
+        crate::cluster::started_with(&ctx.place, Slot::ALL[0], &["sql", "memory_bytes_max"]).is_some();
+    let remedy = match plait_system::memory::group_limit().filter(|_| is_in_image() && !is_chosen) {
+        Some(limit) => {
+            format!("give the container more than its {}, from which this limit follows", text::bytes(limit))
+        }
+        None => format!("raise the limit: {raise}"),
+    };
     Finding {
         about: "memory",
         serious: false,
@@ -248,7 +257,7 @@ fn memory_is(ctx: &Context, accounts: &[Account], state: &str) -> Finding {
             text::bytes(bytes),
             text::bytes(max)
         ),
-        next: Some(format!("delete rows, drop tables, or raise the limit: {raise}")),
+        next: Some(format!("delete rows, drop tables, or {remedy}")),
     }
 }
 

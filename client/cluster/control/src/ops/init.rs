@@ -27,6 +27,8 @@ pub struct Birth {
     pub has_consecutive_ids: bool,
     /// Keys and values that its `cluster.toml` keeps.
     pub settings: Vec<(String, String)>,
+    /// Settings as `KEY=VALUE` that hold only while it is filled.
+    pub flags: Vec<String>,
 }
 
 /// Takes the flag for consecutive ids out of the settings. They are safe only while the cluster is filled, so no other may have it.
@@ -69,6 +71,7 @@ pub async fn if_new(
     }
 
     options.port_base = Some(ANY_BASE);
+    options.set.extend_from_slice(&birth.flags);
     options.set.push(format!("{LISTEN_ADDRESS}=127.0.0.1"));
     options.set.extend(["proxy.sql_port=0", "proxy.cache_port=0"].map(str::to_owned));
     options.set.extend(birth.has_consecutive_ids.then(|| CONSECUTIVE_IDS.to_owned()));

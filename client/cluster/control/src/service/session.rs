@@ -33,7 +33,17 @@ impl SqlSession {
 
     /// Logs in with MySQL's protocol, at a node's port or at the proxy's.
     pub async fn at_port(place: &Place, port: u16, patience: Duration) -> Res<Result<SqlSession, Error>> {
-        let Login { user, password, database } = Login::told(place)?;
+        SqlSession::log_in(place, port, Login::told(place)?, patience).await
+    }
+
+    /// The same as another user.
+    pub async fn log_in(
+        place: &Place,
+        port: u16,
+        login: Login,
+        patience: Duration,
+    ) -> Res<Result<SqlSession, Error>> {
+        let Login { user, password, database } = login;
         let mut session = match real::sql::Session::open(port, [&user, &password, &database], patience).await
         {
             // The user needs a session to create it again.

@@ -81,6 +81,7 @@ fn session_defaults(settings: &Settings) -> String {
         ("default_time_zone", offset),
         ("sql_mode", settings.get("sql.mode")),
         ("transaction_isolation", settings.get("sql.transaction_isolation")),
+        ("group_concat_max_len", settings.get("sql.group_concat_max_len")),
     ];
 
     let line = |(name, value): (&str, Option<String>)| {

@@ -46,9 +46,8 @@ pub async fn watch(ctx: &Context) -> Res<()> {
 /// Kills the programs that the command has left, such as a hook. They are the others whose input is the lock.
 async fn end_programs(place: &Place) {
     let Ok(lock) = journal::file(place, "lock").canonicalize() else { return };
-    let all = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-    let holders = all.filter(|entry| entry.path().join("fd/0").read_link().is_ok_and(|input| input == lock));
-    let pids = holders.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let holders = plait_system::process::files_at(&[0]).into_iter().filter(|(_, input)| *input == lock);
+    let pids = holders.map(|(pid, _)| pid);
     let left: Vec<Process> = pids.filter(|pid| *pid != std::process::id()).filter_map(Process::now).collect();
     for process in &left {
         let leader = Pid::from_raw(process.pid as i32).filter(|pid| getpgid(Some(*pid)) == Ok(*pid));

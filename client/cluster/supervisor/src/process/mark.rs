@@ -1,18 +1,16 @@
 //! Finds all descendants of a command, also when Plait itself was killed, and they have another parent.
 //!
-//! A variable is not enough: `env -i` drops it, and NGINX and Redis overwrite it with their titles. So the mark is also
-//! kept in the soft limit on file locks, which each child inherits, and which Linux has ignored since 2.4.25.
+//! The mark is kept in a variable, and in the processes' [`tag`], which also outlasts `env -i`.
 
 use super::Process;
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
-use std::collections::BTreeSet;
+use plait_system::{sockets, tag};
+use rustix::process::Signal;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-/// A limit with this bit has marks. Below it are 28 bits for a run, 28 for a sweep, and those of a role.
+/// A tag with this bit has marks. Below it are 28 bits for a run, 28 for a sweep, and those of a role.
 const MARKED: u64 = 1 << 62;
 const HASH_BITS: u32 = 28;
 const ROLE_BITS: u32 = 6;
@@ -27,28 +25,6 @@ pub struct Mark {
     variable: &'static str,
     directory: PathBuf,
     shift: u32,
-}
-
-fn limit_of(pid: u32) -> Option<u64> {
-    let limits = std::fs::read_to_string(format!("/proc/{pid}/limits")).ok()?;
-    limits.split_once("Max file locks")?.1.split_whitespace().next()?.parse().ok()
-}
-
-fn set_limit(command: &mut Command, current: Option<u64>) {
-    let limit = Rlimit { current, ..getrlimit(Resource::Locks) };
-    // SAFETY: between fork and exec the closure makes one system call, and allocates nothing.
-    #[allow(unsafe_code, reason = "std has no way to give a child a limit")]
-    unsafe {
-        // Under a lower hard limit, the variable is the only mark.
-        command.pre_exec(move || setrlimit(Resource::Locks, limit).or(Ok(())));
-    }
-}
-
-/// The inodes of the sockets that a process has open.
-pub fn sockets(pid: u32) -> BTreeSet<u64> {
-    let links = std::fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let inode = |link: PathBuf| link.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok();
-    links.filter_map(|link| inode(link.path().read_link().ok()?)).collect()
 }
 
 impl Mark {
@@ -74,33 +50,44 @@ impl Mark {
         MARKED | u64::from(hash >> (u32::BITS - HASH_BITS)).max(1) << self.shift
     }
 
+    fn tag(&self, role: u8) -> u64 {
+        let inherited = tag::of(std::process::id()).filter(|tag| tag & MARKED != 0).unwrap_or(0);
+        inherited & !self.mask() & !u64::from(COMMAND) | self.bits() | u64::from(role)
+    }
+
     pub fn give(&self, command: &mut Command, role: u8) {
-        let inherited = getrlimit(Resource::Locks).current.filter(|limit| limit & MARKED != 0).unwrap_or(0);
-        let others = inherited & !self.mask() & !u64::from(COMMAND);
-        set_limit(command.env(self.variable, &self.directory), Some(others | self.bits() | u64::from(role)));
+        tag::give(command.env(self.variable, &self.directory), Some(self.tag(role)));
+    }
+
+    /// A shell with this mark, which runs `line`.
+    pub fn shell(&self, line: &str, role: u8) -> Command {
+        let mut command = Command::new("/bin/sh");
+        self.give(command.args(["-c", &tag::show_in(line, self.tag(role))]), role);
+        command
     }
 
     /// Lets a command outlive the marked processes, although one of them starts it.
     pub fn withhold(&self, command: &mut Command) {
-        set_limit(command.env_remove(self.variable), None);
+        tag::give(command.env_remove(self.variable), None);
     }
 
     /// `None` if the process does not have this mark.
     pub fn role_of(&self, pid: u32) -> Option<u8> {
-        if let Some(limit) = limit_of(pid).filter(|limit| limit & self.mask() == self.bits()) {
-            return Some(limit as u8 & COMMAND);
+        self.role_by(pid, tag::of(pid))
+    }
+
+    fn role_by(&self, pid: u32, tag: Option<u64>) -> Option<u8> {
+        if let Some(tag) = tag.filter(|tag| tag & self.mask() == self.bits()) {
+            return Some(tag as u8 & COMMAND);
         }
         let variable = [self.variable.as_bytes(), b"=", self.directory.as_os_str().as_bytes()].concat();
-        let all = std::fs::read(format!("/proc/{pid}/environ")).ok()?;
-        all.split(|byte| *byte == 0).any(|one| one == variable).then_some(HELPER)
+        plait_system::process::environment(pid).contains(&variable).then_some(HELPER)
     }
 
     /// The other processes that have this mark, each with its role.
     pub fn find(&self) -> Vec<(Process, u8)> {
-        let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-        let marked =
-            pids.filter(|pid| *pid != std::process::id()).filter_map(|pid| Some((pid, self.role_of(pid)?)));
+        let others = tag::all().into_iter().filter(|(pid, _)| *pid != std::process::id());
+        let marked = others.filter_map(|(pid, tag)| Some((pid, self.role_by(pid, tag)?)));
         marked.filter_map(|(pid, role)| Some((Process::now(pid).filter(Process::alive)?, role))).collect()
     }
 
@@ -121,19 +108,13 @@ impl Mark {
 
     /// The role of the process that has connected from one port to another.
     pub fn role_of_client(&self, from: u16, to: u16) -> Option<u8> {
-        let ports = [from, to].map(|port| format!(":{port:04X}"));
-        let inode = |line: &str| {
-            let fields: Vec<&str> = line.split_whitespace().collect();
-            let is_it = fields.get(1)?.ends_with(&ports[0]) && fields.get(2)?.ends_with(&ports[1]);
-            fields.get(9)?.parse::<u64>().ok().filter(|inode| is_it && *inode != 0)
+        let is_it = |it: &sockets::Tcp| {
+            it.own.port() == from && it.peer.is_some_and(|peer| peer.port() == to) && it.id != 0
         };
-        let tables = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().flat_map(std::fs::read_to_string);
-        let inode = tables
-            .into_iter()
-            .find_map(|table| table.lines().filter(|it| it.contains(&ports[0])).find_map(inode))?;
+        let id = sockets::tcp().find(is_it)?.id;
         self.find()
             .into_iter()
-            .find(|(process, _)| sockets(process.pid).contains(&inode))
+            .find(|(process, _)| sockets::held_by(process.pid).contains(&id))
             .map(|(_, role)| role)
     }
 }

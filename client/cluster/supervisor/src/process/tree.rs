@@ -3,7 +3,8 @@
 //! Workers of NGINX and PHP-FPM outlive a killed master, and get another parent. They stay in its session, and the kernel
 //! gives no process the number of a session that still has members.
 
-use super::{Process, Stat, boot_id};
+use super::Process;
+use plait_system::process::{Stat, boot_id, files_at, running, working_directory};
 use rustix::process::Signal;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -18,10 +19,7 @@ pub struct Table {
 
 impl Table {
     pub fn read() -> Table {
-        let entries = std::fs::read_dir("/proc").into_iter().flatten().flatten();
-        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        let rows = pids.filter_map(|pid| Some((pid, Stat::of(pid).filter(Stat::runs)?)));
-        Table { rows: rows.collect(), boot: boot_id() }
+        Table { rows: running(), boot: boot_id() }
     }
 
     fn process(&self, (pid, stat): &(u32, Stat)) -> Process {
@@ -35,7 +33,8 @@ impl Table {
         if leader.boot != self.boot || namesake.is_some_and(|(_, stat)| stat.started != leader.started) {
             return Vec::new();
         }
-        let is_ours = |pid: u32| namesake.is_some() || leads_into(pid, "cwd", home);
+        let is_ours =
+            |pid: u32| namesake.is_some() || working_directory(pid).is_some_and(|path| is_below(&path, home));
         let in_session = |(pid, stat): &&(u32, Stat)| stat.session == leader.pid && is_ours(*pid);
         let mut found: Vec<&(u32, Stat)> = self.rows.iter().filter(in_session).collect();
         let mut at = 0;
@@ -51,18 +50,18 @@ impl Table {
 
     /// The leaders of sessions whose standard output or error goes to a file in `dir`.
     pub fn leaders_writing_to(&self, dir: &Path) -> Vec<Process> {
-        let writes = |pid: u32| ["fd/1", "fd/2"].iter().any(|link| leads_into(pid, link, dir));
+        let outputs = files_at(&[1, 2]);
+        let writes = |pid: u32| outputs.iter().any(|(writer, path)| *writer == pid && is_below(path, dir));
         let leaders = self.rows.iter().filter(|(pid, stat)| stat.session == *pid && writes(*pid));
         leaders.map(|row| self.process(row)).collect()
     }
 }
 
-/// True if a link in /proc/PID leads to a path below `dir`. That directory may have been deleted.
-fn leads_into(pid: u32, link: &str, dir: &Path) -> bool {
+/// True if a path that the kernel has named lies below `dir`. That directory may have been deleted.
+fn is_below(path: &Path, dir: &Path) -> bool {
     let real =
         dir.ancestors().find_map(|top| Some(top.canonicalize().ok()?.join(dir.strip_prefix(top).ok()?)));
-    let target = std::fs::read_link(format!("/proc/{pid}/{link}")).ok();
-    target.zip(real).is_some_and(|(target, dir)| target.starts_with(dir))
+    real.is_some_and(|dir| path.starts_with(dir))
 }
 
 /// Sends a signal to each process of these trees, also to those that are forked meanwhile. Returns them.
@@ -106,8 +105,9 @@ mod tests {
     #[test]
     fn a_worker_that_outlives_its_master_is_found_and_a_stranger_is_not() {
         let home = std::env::temp_dir();
-        let mut shell = Command::new("setsid");
-        shell.args(["sh", "-c", "sleep 60 & echo $!; wait"]).current_dir(&home).stdout(Stdio::piped());
+        let mut shell = Command::new("sh");
+        crate::process::in_new_session(&mut shell);
+        shell.args(["-c", "sleep 60 & echo $!; wait"]).current_dir(&home).stdout(Stdio::piped());
         let mut child = shell.spawn().expect("a shell starts");
         let line = BufReader::new(child.stdout.take().expect("it is piped")).lines().next();
         let worker = line.and_then(|line| Process::now(line.ok()?.parse().ok()?)).expect("its worker");

@@ -7,6 +7,7 @@
 use super::now;
 use crate::home::Place;
 use crate::slot::Slot;
+use plait_system::machine::memory_kills;
 use serde::Deserialize;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
@@ -82,11 +83,6 @@ impl End {
 
 /// The number of the kernel's kills for want of memory that are older than any process, or were matched with one's end.
 static MEMORY_KILLS_SEEN: AtomicU64 = AtomicU64::new(u64::MAX);
-
-fn memory_kills() -> u64 {
-    let counters = std::fs::read_to_string("/proc/vmstat").unwrap_or_default();
-    counters.lines().find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok()).unwrap_or(0)
-}
 
 /// Notes that a process starts, so that earlier kills are not taken for its end.
 pub fn forget_memory_kills() {

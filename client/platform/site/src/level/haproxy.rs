@@ -66,8 +66,13 @@ pub fn balancer(planner: &Planner<'_>, copy: u8) -> Unit {
 }
 
 pub fn network(planner: &Planner<'_>) -> Unit {
-    let (layout, text) =
-        (planner.layout, planner.fill(include_str!("../../templates/network.cfg"), json!({})));
+    // The levels have the same port on other loopback addresses, so the front can't take all addresses at once.
+    let published =
+        if plait_control::exposure::is_in_image() { plait_system::machine::addresses() } else { Vec::new() };
+    let (layout, text) = (
+        planner.layout,
+        planner.fill(include_str!("../../templates/network.cfg"), json!({ "published": published })),
+    );
     let mut addresses =
         Vec::from([Host::Front, Host::AnyBalancer, Host::Partner].map(|host| layout.at(host, port::HTTP)));
     let leads_to_search = layout.site.has(Service::Search) && layout.site.application.kind() == Kind::Magento;

@@ -58,7 +58,8 @@ fn run(directory: &Path, request: &str) -> io::Result<String> {
     // Resolve paths through the open directory, so that they stay on this mount. Otherwise every file would seem
     // to be missing after an unmount.
     let open = File::open(directory)?;
-    let directory = PathBuf::from(format!("/proc/self/fd/{}", std::os::fd::AsRawFd::as_raw_fd(&open)));
+    let short = plait_system::file::ShortPath::to(&open, directory)?;
+    let directory = short.path();
     let words: Vec<&str> = request.split(' ').collect();
     let path = directory.join(words[1]);
     let done = |()| "1".to_owned();
@@ -77,7 +78,7 @@ fn run(directory: &Path, request: &str) -> io::Result<String> {
         }
         ["read-locked", _] => add(&path, 0),
         ["add-locked", _, n] => add(&path, n.parse().map_err(io::Error::other)?),
-        ["clear", prefix] => clear(&directory, prefix).map(done),
+        ["clear", prefix] => clear(directory, prefix).map(done),
         ["fresh", _] => {
             fs::remove_dir_all(&path).map(done).or_else(unless(ErrorKind::NotFound))?;
             fs::create_dir(path).map(done)

@@ -3,8 +3,7 @@
 use crate::disk::fault::Injected;
 use crate::disk::space::check_floor;
 use plait_replica::tree::packs::{PackDirectory, PackFile};
-use rustix::fs::{FallocateFlags, fallocate, statvfs};
-use rustix::io::{ReadWriteFlags, preadv2};
+use rustix::fs::statvfs;
 use std::fs;
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -66,8 +65,7 @@ impl PackFile for File {
     }
 
     fn read_from_memory(&self, at: u64, out: &mut [u8]) -> bool {
-        let wanted = out.len();
-        preadv2(&self.0, &mut [io::IoSliceMut::new(out)], at, ReadWriteFlags::NOWAIT) == Ok(wanted)
+        plait_system::file::read_cached(&self.0, at, out)
     }
 
     fn write(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
@@ -85,7 +83,7 @@ impl PackFile for File {
     }
 
     fn punch(&self, at: u64, bytes: u64) -> io::Result<()> {
-        Ok(fallocate(&self.0, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, at, bytes)?)
+        plait_system::file::punch(&self.0, at, bytes)
     }
 
     fn sync(&self) -> io::Result<()> {

@@ -236,15 +236,13 @@ fn removed_files_lose_their_names_at_once_and_their_space_without_another_write(
     disk.submit(Persist { token: 2, ops: files().skip(1).map(|file| Op::Remove { file }).collect() });
     wait_for(&mut done, 2);
     assert_eq!(disk.stored().list().unwrap(), [SEGMENT]);
-    let is_held =
-        |path: PathBuf| path.starts_with(dir.path()) && path.to_string_lossy().ends_with("(deleted)");
+    // Linux adds this word to the name of a removed file, and macOS keeps the name.
+    let is_removed = |path: &PathBuf| path.to_string_lossy().ends_with("(deleted)") || !path.exists();
+    let is_held = |(pid, path): (u32, PathBuf)| {
+        pid == std::process::id() && path.starts_with(dir.path()) && is_removed(&path)
+    };
     let began = Instant::now();
-    while fs::read_dir("/proc/self/fd")
-        .unwrap()
-        .flatten()
-        .flat_map(|fd| fs::read_link(fd.path()))
-        .any(is_held)
-    {
+    while plait_system::process::files_at(&Vec::from_iter(0..1024)).into_iter().any(is_held) {
         assert!(began.elapsed().as_secs() < 60, "a removed file stays open");
         std::thread::yield_now();
     }

@@ -5,6 +5,7 @@ use super::{Contents, Op};
 use crate::api::{Output, Reply, Ticket};
 use crate::node::Replica;
 use crate::pressure::QUEUE_PARTS;
+use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Digest, Mono, Now, Slot};
 use plait_files::zoo::{self, Bug};
 use plait_files::{Answer, Chunk, Errno};
@@ -76,6 +77,7 @@ impl Replica {
         while let Some((from, name)) = self.files.contents.missing.next_request(now.mono, background_max) {
             match self.config.single {
                 true => self.note_lack(now, from, name),
+                false if rare::forced(Site::FetchLost) => {}
                 false => self.tell_about_chunk(from, Message::Fetch { name }),
             }
         }

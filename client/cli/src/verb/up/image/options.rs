@@ -14,9 +14,10 @@ enum Form {
 }
 
 /// The server's options that a setting stands for.
-const SETTINGS: [(&str, &str, Form); 12] = [
+const SETTINGS: [(&str, &str, Form); 13] = [
     ("collation-server", "sql.collation", Form::Text),
     ("default-time-zone", "sql.time_zone", Form::Text),
+    ("group-concat-max-len", "sql.group_concat_max_len", Form::Bytes),
     ("innodb-snapshot-isolation", "sql.innodb_snapshot_isolation", Form::Text),
     ("long-query-time", "host.sql_long_query_time", Form::Seconds),
     ("max-allowed-packet", "host.sql_packet_bytes_max", Form::Bytes),

@@ -25,6 +25,7 @@ const KNOWN: [&str; 9] = [
 ];
 const MARIADB_MODE: &str =
     "STRICT_TRANS_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_CREATE_USER,NO_ENGINE_SUBSTITUTION";
+const MARIADB_CONCAT_BYTES: u32 = 1 << 20;
 /// The user of the configuration, as whom `plait` logs in.
 const OWN_USER: &str = "plait";
 
@@ -77,6 +78,14 @@ impl Variables {
         self.names(false).map(|list| format!("Plait lacks these variables, so they have no effect: {list}"))
     }
 
+    /// The user as whom the container's clients log in, unless they name one.
+    pub fn client_user(&self) -> &'static str {
+        let is_about_root = |name: &String| {
+            is_known(name) && (name.contains("ROOT_PASSWORD") || name.contains("ALLOW_EMPTY"))
+        };
+        if self.0.keys().any(is_about_root) { "root" } else { OWN_USER }
+    }
+
     /// The notes for a cluster that exists.
     pub fn unused(&self) -> impl Iterator<Item = String> {
         let late = self
@@ -113,7 +122,7 @@ impl Variables {
             PREFIXES.map(|prefix| (format!("{prefix}{short}"), value.clone().unwrap_or_default()))
         };
         seed.shell_variables = Some(values.into_iter().flat_map(spellings).collect());
-        Ok(Seed { database, ..seed })
+        Ok(Seed { database, root_password, ..seed })
     }
 
     /// `None` if there is no root.
@@ -155,7 +164,10 @@ impl Variables {
         user: Option<&(String, String)>,
         notes: &mut Vec<String>,
     ) -> Res<Vec<(String, String)>> {
-        let mut settings = vec![("sql.mode", MARIADB_MODE.to_owned())];
+        let mut settings = vec![
+            ("sql.mode", MARIADB_MODE.to_owned()),
+            ("sql.group_concat_max_len", MARIADB_CONCAT_BYTES.to_string()),
+        ];
         settings.extend(database.map(|name| ("sql.database", name.to_owned())));
         let namesake = user.filter(|(name, _)| name == OWN_USER).map(|(_, password)| password);
 
