@@ -123,7 +123,7 @@ class Run:
 
 
 class Judge:
-    """Compares runs with the serial ones, as docs/reference/scenarios.md defines them."""
+    """Compares runs with the serial ones, as docs/guides/scenarios.md defines them."""
 
     def __init__(self, scenario, server, pool):
         self.serial = {}

@@ -115,6 +115,7 @@ fn one_node_serves_ten_times_the_usual_buyers_without_other_programs() {
 fn a_modelled_box_exists_only_while_buyers_come() {
     let cluster = Cluster::up("buyers-boxes");
     assert_ne!(cluster.plait(&["kill", "lb1"]).code, Some(0));
+    assert!(cluster.plait(&["kill", "n2/redis"]).err.contains("--real cache"));
 
     let load = begin(&cluster, &[]);
     cluster.plait(&["kill", "lb1"]).ok();

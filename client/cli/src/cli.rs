@@ -3,6 +3,7 @@
 mod bench;
 mod dispatch;
 mod help;
+mod hints;
 mod journal;
 mod lines;
 mod load;
@@ -358,7 +359,7 @@ pub enum Verb {
     /// Step through a simulated cluster in your browser
     #[command(alias = "playground")]
     Play(verb::play::Args),
-    /// Run your own transactions and faults from a file, or explore their orders
+    /// Run your own transactions and faults from a file, or explore their interleavings
     Test(Box<verb::test::Args>),
     /// Run the deterministic simulator (plait-chaos)
     #[command(disable_help_flag = true)]

@@ -84,6 +84,32 @@ fn a_slip_gets_a_suggestion_and_the_usage_code() {
 }
 
 #[test]
+fn a_guessed_command_gets_its_hint() {
+    for (line, advice) in [
+        ("restore", "plait backup restore"),
+        ("reset", "delete its data: plait down --wipe"),
+        ("destroy", "delete its data: plait down --wipe"),
+        ("ui", "plait console"),
+        ("--name shop dashboard", "plait console"),
+        ("help faults", "kill, stop, pause"),
+        ("start", "plait up"),
+        ("stop --json", "plait down"),
+        ("cluster up", "plait up"),
+        ("cluster kill n2", "plait kill n2"),
+        ("tutorial", "docs/tutorial.md"),
+        ("demo", "plait play"),
+        ("docs", "docs/README.md"),
+        ("recover n3", "plait start n3"),
+        ("cut n1 n2,n3", "plait cut 'n1|n2,n3'"),
+        ("files write var/a text", "plait files put - PATH"),
+        ("files --node n2 write var/a text", "plait files put - PATH"),
+    ] {
+        let advised = failed(line).next.join("\n");
+        assert!(advised.contains(advice) && !advised.contains("did you mean"), "{line}: {advised}");
+    }
+}
+
+#[test]
 fn no_suggestion_destroys_anything() {
     for line in [
         "wype n2",

@@ -38,7 +38,7 @@ struct Typed {
     /// Name by which those hosts reach this one [default: the listen address, or the host's name] [env: PLAIT_ADVERTISE_HOST]
     #[arg(long, value_name = "HOST", alias = "advertise")]
     advertise_host: Option<String>,
-    /// Load the .sql and .sql.gz files of this directory into a new cluster, in the order of their names
+    /// Load the .sql and .sql.gz files of this directory into a new cluster, sorted by name
     #[arg(long, value_name = "DIR", env = "PLAIT_INIT_DIR")]
     init_dir: Option<String>,
     /// The ids that those files generate: 1, 4, 7 as later, or 1, 2, 3 as on a single server [default: strided]

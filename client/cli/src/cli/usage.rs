@@ -1,5 +1,6 @@
 //! Explains a wrong command line.
 
+use super::hints;
 use super::typed::operands;
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -69,6 +70,12 @@ pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]
         (None, None) => "plait does not understand this command line".to_owned(),
     };
     let (command, path) = innermost(grammar, words);
+    let see_help = format!("see the commands and options: {path} --help");
+    let hints = hints_for(words, &[grammar, command]);
+    if !hints.is_empty() {
+        return hints.into_iter().fold(Fail::usage(what, why), Fail::next).next(see_help);
+    }
+
     let near = match context(ContextKind::InvalidSubcommand).first() {
         Some(word) => {
             let guess = GUESSES.iter().find(|(guess, _)| guess == word && path == "plait");
@@ -92,7 +99,13 @@ pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]
     } else {
         fail
     };
-    fail.next(format!("see the commands and options: {path} --help"))
+    fail.next(see_help)
+}
+
+fn hints_for(words: &[OsString], commands: &[&Command]) -> Vec<String> {
+    let typed: Vec<&str> =
+        operands(words, 0, commands).into_iter().filter_map(|at| words[at].to_str()).collect();
+    hints::for_line(&typed)
 }
 
 /// The last command that the line names correctly, and the words that lead to it.

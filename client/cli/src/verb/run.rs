@@ -31,7 +31,7 @@ pub struct RunArgs {
     /// Set a key of the nodes' configuration, as in limits.lease=500ms
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Load the .sql and .sql.gz files of this directory first, in the order of their names
+    /// Load the .sql and .sql.gz files of this directory first, sorted by name
     #[arg(long, value_name = "DIR")]
     init_dir: Option<PathBuf>,
     /// The ids that those files generate: 1, 4, 7 as later, or 1, 2, 3 as on a single server [default: strided]

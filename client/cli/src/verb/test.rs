@@ -37,7 +37,7 @@ pub struct Args {
     live: bool,
     #[command(flatten)]
     real: RealArgs,
-    /// Try the sessions in many orders, on all nodes, and with a fault at each step
+    /// Try the sessions in many interleavings, on all nodes, and with a fault at each step
     #[arg(long, help_heading = EXPLORING, conflicts_with_all = ["update", "live", "real"])]
     pub explore: bool,
     /// Only these of kill, cut, pause, power-off, expire and (on galera) slow, as in kill,cut; or none
@@ -46,7 +46,7 @@ pub struct Args {
     /// Most switches away from a session that could go on [default: 4, or 2 with a fault; half of that for three sessions]
     #[arg(long, help_heading = EXPLORING, requires = "explore", value_name = "N")]
     pub preemptions: Option<u8>,
-    /// Try all orders, and also the runs that should only repeat others
+    /// Try all interleavings, and also the runs that should only repeat others
     #[arg(long, help_heading = EXPLORING, requires = "explore")]
     pub full: bool,
     /// Give up on a scenario after this long [default: 10m]

@@ -2,9 +2,12 @@
 
 use super::fault::make;
 use crate::cli::Ctx;
-use plait_control::fail::Res;
+use plait_control::cluster::service_word;
+use plait_control::fail::{Fail, Res};
 use plait_control::ops::fault::{Fault, Target};
 use plait_control::ops::{real, unit};
+use plait_control::real::plan::UNITS;
+use plait_control::service::Services;
 use plait_control::supervise::talk::Deed;
 use serde_json::json;
 
@@ -27,7 +30,25 @@ fn name(word: &str) -> Result<String, &'static str> {
     plait_site::is_unit_name(word).then(|| word.to_owned()).ok_or("no unit of a site has this name")
 }
 
+/// Refuses the name of a real server, such as `n2/redis`, on a cluster that has Plait's own service in its place.
+fn refuse_absent_server(ctx: &Ctx, unit: &str) -> Res<()> {
+    let Some((node, word)) = unit.split_once('/') else { return Ok(()) };
+    let Some((_, service, _)) = UNITS.iter().find(|(.., own)| *own == word) else { return Ok(()) };
+    if Services::at(&ctx.place)?.real().contains(service) {
+        return Ok(());
+    }
+
+    let service = service_word(*service);
+    let why =
+        format!("only a cluster with `--real {service}` has it; here the service is a part of the node");
+    Err(Fail::state(format!("there is no unit '{unit}'"), why)
+        .next(format!("name the whole node: {node}"))
+        .next(format!("start a cluster with the real service: plait up --name real --real {service}")))
+}
+
 pub async fn run(ctx: &Ctx, args: &UnitArgs) -> Res<()> {
+    refuse_absent_server(ctx, &args.unit)?;
+
     let units = plait_site::scale::units(&args.unit);
     let verb = match args.deed {
         Deed::Kill => return make(ctx, Fault::Kill(Target::Units(units))).await,

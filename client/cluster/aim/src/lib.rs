@@ -1,7 +1,7 @@
 //! Aimed faults. A front door hands a connection to a *tap*, which reads each request and can make it fail.
 //!
 //! [`Taps`] is the state that all taps of a cluster share: the faults that wait, and the record of a sweep.
-//! [`sql`] and [`cache`] each carry one connection. docs/reference/sweep.md has the failures, and their causes in production.
+//! [`sql`] and [`cache`] each carry one connection. docs/guides/sweep.md has the failures, and their causes in production.
 //! Invariant: a tap gives a client only what a failure of the real services can give it.
 //! Invariant: a tap that can't tell what a request does takes it for a write that commits.
 //! Invariant: no login enters a record. Its only values are the names of the cache's keys, and the beginnings of what reads return.

@@ -1,4 +1,4 @@
-//! A scenario is a text file with sessions, faults and expected answers (docs/reference/scenarios.md).
+//! A scenario is a text file with sessions, faults and expected answers (docs/guides/scenarios.md).
 //!
 //! `parse` turns the text into a [`Scenario`]. `script` follows its lines with a [`Runner`], which holds the sessions and records a
 //! history. A [`Driver`] connects the runner to a cluster: `plait-play` has the simulated one, and `plait-live` the real one.

@@ -1,4 +1,4 @@
-//! `plait test --explore`: tries a scenario's sessions in many orders, on all nodes, and with one fault (docs/reference/scenarios.md).
+//! `plait test --explore`: tries a scenario's sessions in many orders, on all nodes, and with one fault (docs/guides/scenarios.md).
 //!
 //! A `schedule` names the choices of one run, and `interleave` makes that run on a new simulated cluster. Each choice that the run could
 //! have made differently gives another schedule. `search` tries them on all cores, the simplest first. The scenario's checks judge a

@@ -99,7 +99,12 @@ async fn ask(keeper: &Keeper, door: &Door, words: &[&str]) -> Option<String> {
         }
         server.ask(words).await
     };
-    match timeout(ASK_MAX * keeper.scale, talk).await.ok()?.ok()? {
+    // Of a setting's name and its value, the value counts.
+    let answer = match timeout(ASK_MAX * keeper.scale, talk).await.ok()?.ok()? {
+        Answer::List(mut pair) => pair.pop()?,
+        other => other,
+    };
+    match answer {
         Answer::Bytes(bytes) => Some(String::from_utf8_lossy(&bytes).into_owned()),
         Answer::Text(text) | Answer::Error(text) => Some(text),
         _ => None,
@@ -113,7 +118,9 @@ async fn look(keeper: Rc<Keeper>, told: Rc<Cell<Trouble>>) -> Health {
     let mut health =
         health(keeper.slot, Chosen::now(&keeper.place).primary, info.as_deref(), quorum.as_deref());
     if health.is_primary && overflow::is_repeated(&keeper.place, keeper.slot) {
-        if info.as_deref().is_some_and(|info| info.matches("state=online").count() >= 2) {
+        let limit = ask(&keeper, &REPLICA, &["CONFIG", "GET", "client-output-buffer-limit"]).await;
+        let are_in_step = info.as_deref().is_some_and(|info| info.matches("state=online").count() >= 2);
+        if are_in_step || limit.is_some_and(overflow::has_other_limit) {
             overflow::forget(&keeper.place, keeper.slot);
         } else {
             health.facts.insert(DROPS_REPLICAS.to_owned(), true.to_string());

@@ -5,6 +5,7 @@
 use crate::keeper::text_of;
 use plait_supervisor::home::{self, Place};
 use plait_supervisor::slot::Slot;
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -12,6 +13,10 @@ use std::time::Duration;
 const GAP_MAX: Duration = Duration::from_secs(60);
 /// One burst of writes drops both replicas. Another overflow shows that they don't catch up.
 const REPEATED_MIN: u32 = 3;
+
+thread_local! {
+    static REPORTED_LIMIT: RefCell<Option<String>> = const { RefCell::new(None) };
+}
 
 fn file(place: &Place, slot: Slot) -> PathBuf {
     place.run().join(format!("{slot}.redis.overflows"))
@@ -37,7 +42,13 @@ pub(super) fn is_repeated(place: &Place, slot: Slot) -> bool {
     recent_count(place, slot) >= REPEATED_MIN
 }
 
-/// Called when both replicas are in step.
+/// Returns whether the server's limit has changed since the overflows were first reported.
+pub(super) fn has_other_limit(limit: String) -> bool {
+    REPORTED_LIMIT.with_borrow_mut(|first| *first.get_or_insert_with(|| limit.clone()) != limit)
+}
+
+/// Called when both replicas are in step, or may now get there.
 pub(super) fn forget(place: &Place, slot: Slot) {
+    REPORTED_LIMIT.set(None);
     let _ = std::fs::remove_file(file(place, slot));
 }

@@ -37,7 +37,11 @@ fn kind(head: &ColumnHead) -> ColumnKind {
         (ColumnType::Bytes { .. }, Form::Tiny) => ColumnKind::TinyBlob,
         (ColumnType::Bytes { bytes_max }, Form::Fixed) => ColumnKind::Binary { bytes: bytes_max },
         (ColumnType::Bytes { bytes_max }, _) => ColumnKind::Bytes { bytes_max },
-        (ColumnType::Decimal { digits, scale }, _) => ColumnKind::Decimal { digits, scale },
+        // The length on the wire has a place for a sign, which an unsigned column does not count.
+        (ColumnType::Decimal { digits, scale }, _) => {
+            let is_unsigned = head.unsigned || head.zerofill;
+            ColumnKind::Decimal { digits: digits.saturating_sub(is_unsigned.into()), scale }
+        }
         (ColumnType::Float | ColumnType::Double, Form::Scaled { digits, scale }) => {
             ColumnKind::Scaled { single: head.kind == ColumnType::Float, digits, scale }
         }
@@ -85,8 +89,6 @@ impl Dress {
             ColumnKind::Year => Dress::Zeros(4),
             ColumnKind::Float if column.flags & flag::ZEROFILL == 0 => Dress::Float,
             _ if column.flags & flag::ZEROFILL == 0 => Dress::Plain,
-            // The length of a decimal includes a sign.
-            kind @ ColumnKind::Decimal { .. } => Dress::Zeros(kind.length() as usize - 1),
             ColumnKind::Double => Dress::Zeros(22),
             kind => Dress::Zeros(kind.length() as usize),
         }
@@ -185,6 +187,14 @@ fn cell(cell: store::Cell<'_>) -> Cell<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_signed_decimal_counts_a_sign_in_its_length() {
+        let decimal = ColumnType::Decimal { digits: 13, scale: 10 };
+        let length =
+            |unsigned| kind(&ColumnHead { kind: decimal, unsigned, ..ColumnHead::default() }).length();
+        assert_eq!([length(false), length(true)], [15, 14]);
+    }
 
     #[test]
     fn years_bits_and_zerofill_are_sent_as_mysql_sends_them() {
