@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 #[test]
-fn each_service_takes_a_role_and_the_primarys_copy_points_to_the_primary() {
+fn each_service_takes_a_role_and_a_replica_points_to_the_primary() {
     let cluster = Cluster::up("guess-nodes");
     cluster.shell("plait cache SET a hello && echo hello | plait files put - var/a").ok();
     for node in ["n3", "leader", "--node follower", "--node=primary"] {
@@ -17,10 +17,10 @@ fn each_service_takes_a_role_and_the_primarys_copy_points_to_the_primary() {
     }
 
     let role = cluster.shell("plait cache leader ROLE").ok();
-    assert!(role.err.contains("has the primary") && role.err.contains("cache --via n"), "{role}");
+    assert!(role.out.contains("master") && role.err.is_empty(), "{role}");
     assert_eq!(cluster.shell("plait cache follower ROLE").ok().err, "");
 
-    let refused = cluster.shell("plait cache leader -n 3 SET a 'b c'").refused(1);
+    let refused = cluster.shell("plait cache follower -n 3 SET a 'b c'").refused(1);
     let advice = refused.err.lines().find_map(|line| line.split_once("ask the primary: ")).unwrap().1;
     cluster.shell(advice).ok();
     assert!(cluster.shell("plait cache -n 3 GET a").ok().out.contains("b c"));

@@ -111,6 +111,24 @@ def numbered(mode):
     assert sql.fetchone()[0] == 1
 
 
+def patient():
+    """A worker that stores each job under a named lock, and pauses for three seconds after a failure."""
+    while True:
+        try:
+            for name in cache().smembers("jobs"):
+                with connect() as db:
+                    db.cursor().execute("SELECT GET_LOCK('jobs', 20)")
+                    store(db, "order_keys", name)
+                cache().srem("jobs", name)
+        except (pymysql.MySQLError, redis.RedisError):
+            time.sleep(3)
+        time.sleep(0.1)
+
+
+def enqueue():
+    cache().sadd("jobs", ORDER)
+
+
 def wallet(mode):
     """Adds to a balance under WATCH. The faulty program's pool replaces a closed connection without a word."""
     client = cache()

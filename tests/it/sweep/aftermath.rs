@@ -139,6 +139,14 @@ fn a_rival_finds_a_lock_or_a_watch_that_a_reconnection_has_dropped() {
 }
 
 #[test]
+#[ignore = "nightly"]
+fn a_rival_meets_a_retry_that_comes_seconds_later() {
+    let Some(cluster) = start("sweep-late-rival") else { return };
+    let options = ["--worker", &program("patient"), "--like", "innodb"];
+    verdict(&sweep(&cluster, &program("enqueue"), &["request-lost", "race"], &options), 0);
+}
+
+#[test]
 fn a_second_delivery_finds_a_marker_without_its_work() {
     let Some(cluster) = start("sweep-redelivery") else { return };
     let faulty = sweep(&cluster, &program("webhook faulty"), &["answer-lost"], &[]);

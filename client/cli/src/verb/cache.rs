@@ -5,9 +5,8 @@
 use crate::cli::Ctx;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::ops::{refusal, status};
+use plait_control::ops::refusal;
 use plait_control::ports::local;
-use plait_control::real::Service;
 use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::text::quoted;
@@ -60,16 +59,6 @@ fn parse(mut words: &[String]) -> Res<Request<'_>> {
     Ok(Request { command: words, ..request })
 }
 
-fn asks_for_role(command: &[String]) -> bool {
-    command.first().is_some_and(|name| ["ROLE", "INFO"].contains(&&*name.to_ascii_uppercase()))
-}
-
-/// True if the cache is Plait's, and has its primary on this node.
-async fn leads_own_cache(ctx: &Ctx, slot: Slot) -> Res<bool> {
-    let is_real = Services::at(&ctx.place)?.real().contains(&Service::Cache);
-    Ok(!is_real && status::leader(&ctx.place).await == Some(slot))
-}
-
 /// Like [`run`], but names the fault behind a node that does not serve.
 pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
     if words == ["--reset-login"] {
@@ -86,14 +75,12 @@ pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
         let database = request.database.map_or_else(String::new, |number| format!("-n {number} "));
         let at_primary = ctx.command(&format!("cache --via {slot} {database}{}", command.join(" ")));
 
-        match &outcome {
-            Err(fail) if fail.why.starts_with("READONLY") => {
-                return Err(fail.clone().next(format!("this asked {slot}'s own copy; ask the primary: {at_primary}")));
-            }
-            Ok(()) if asks_for_role(request.command) && leads_own_cache(ctx, slot).await? => ctx.say.note(&format!(
-                "{slot} has the primary, but this asked the port that reads its copy; ask the primary: {at_primary}"
-            )),
-            _ => {}
+        if let Err(fail) = &outcome
+            && fail.why.starts_with("READONLY")
+        {
+            return Err(fail
+                .clone()
+                .next(format!("this asked {slot}'s own copy; ask the primary: {at_primary}")));
         }
     }
 

@@ -74,7 +74,7 @@ pub(crate) async fn from_a_node(
             reports.iter().find(|report| report.service != Service::Cache && !report.nodes[slot.at()].serves)
         };
         let serving = accounts.iter().filter(|it| it.serves() && unfit(it.slot).is_none());
-        // The nodes of Galera may have different rows, so it is always read at the first one that agrees with another.
+        // The nodes of Galera may have different rows, so it is always read at the first one whose files agree with another's.
         let is_busy = |it: &account::Account| it.leads() && states.services.sql.is_strict();
         let best = serving.min_by_key(|it| (failures[it.slot.at()], odd.contains(&it.slot), is_busy(it)));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
@@ -180,7 +180,7 @@ async fn save_storage(ctx: &Context, contents: &Path) -> Res<()> {
 }
 
 /// Compares the copies of the real services that a backup reads at one node. Returns the lasting differences, each with
-/// its odd node.
+/// the node that the backup should avoid.
 async fn differences(run: &Run<'_>, ctx: &Context) -> Res<Vec<(Finding, Option<Slot>)>> {
     let services = Services::at(&ctx.place)?;
     let is_compared =
@@ -196,7 +196,8 @@ async fn differences(run: &Run<'_>, ctx: &Context) -> Res<Vec<(Finding, Option<S
             if let Comparison::Differ(finding, odd) =
                 ctx.unless_cancelled(provider.compare(ctx, &states)).await?
             {
-                found.push((finding, odd));
+                // On Galera, the odd node is often the only one that has the rows of a table that is not replicated.
+                found.push((finding, odd.filter(|_| provider.service() == Service::Files)));
             }
         }
         Ok(found)

@@ -3,6 +3,7 @@
 use plait_control::aim::{Look, Order, Plan, REQUESTS_MAX, Record};
 use plait_control::fail::Res;
 use plait_control::supervise::talk::Doors;
+use std::cell::Cell;
 use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
@@ -11,15 +12,32 @@ use tokio::time::sleep;
 pub(crate) const LOOK_SOON: Duration = Duration::from_millis(3);
 
 /// No call of it may be cancelled, because the next one would get its answer.
-pub(crate) struct Proxy(Mutex<Doors>);
+pub(crate) struct Proxy {
+    doors: Mutex<Doors>,
+    is_attended: Cell<bool>,
+}
 
 impl Proxy {
     pub fn new(doors: Doors) -> Proxy {
-        Proxy(Mutex::new(doors))
+        Proxy { doors: Mutex::new(doors), is_attended: Cell::new(false) }
+    }
+
+    /// Runs a step that releases the request which the doors hold. Outside such a step, a wait releases it at once.
+    pub fn attend<T>(&self, step: impl Future<Output = T>) -> impl Future<Output = T> {
+        self.is_attended.set(true);
+        async {
+            let outcome = step.await;
+            self.is_attended.set(false);
+            outcome
+        }
+    }
+
+    pub fn is_attended(&self) -> bool {
+        self.is_attended.get()
     }
 
     pub async fn order(&self, order: Order) -> Res<Look> {
-        self.0.lock().await.order(order).await
+        self.doors.lock().await.order(order).await
     }
 
     pub async fn look(&self) -> Res<Look> {
@@ -28,7 +46,7 @@ impl Proxy {
 
     /// Begins a run, and returns the record of the time before it.
     pub async fn begin(&self, plan: Plan) -> Res<Record> {
-        self.0.lock().await.begin(plan).await
+        self.doors.lock().await.begin(plan).await
     }
 
     /// Ends the present run, and returns its record.
@@ -37,7 +55,7 @@ impl Proxy {
     }
 
     pub async fn read(&self) -> Res<Record> {
-        self.0.lock().await.read().await
+        self.doors.lock().await.read().await
     }
 
     /// Waits until only background has come for the time `quiet`. Returns false if that takes longer than `limit`.
@@ -45,7 +63,9 @@ impl Proxy {
         let mut began = Instant::now();
         loop {
             let look = self.look().await?;
-            if look.is_held {
+            if look.is_held && !self.is_attended() {
+                self.order(Order::Release).await?;
+            } else if look.is_held {
                 began = Instant::now();
             } else if look.waiting.is_none() && look.idle >= quiet {
                 return Ok(true);

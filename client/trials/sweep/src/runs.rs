@@ -17,7 +17,7 @@ use crate::stage::{Fault, Stage};
 use crate::workers::Worker;
 use crate::{Options, Subject};
 use plait_control::aim::{
-    Branch, Case, Client, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in,
+    Branch, Case, Client, Failure, Kind, Naming, Order, REQUESTS_MAX, Request, Settings, orders_in,
 };
 use plait_control::cluster::Login;
 use plait_control::context::Context;
@@ -172,6 +172,10 @@ impl Ran {
             }))
         } else if self.is_abandoned {
             Some("its job waits for a retry, and a lost order has already decided the verdict; --all waits for it".to_owned())
+        } else if self.orders.len() == 1
+            && self.requests.iter().any(|it| it.failure.is_some_and(Failure::is_race))
+        {
+            Some("its retry came too late for a second order; --wait-limit sets the wait".to_owned())
         } else if self.is_serial() {
             Some("the second order sent nothing while the first stood still; the application needs a second worker".to_owned())
         } else {

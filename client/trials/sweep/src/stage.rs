@@ -289,8 +289,9 @@ impl Stage<'_> {
                         && since.elapsed().min(look.idle) >= scene.baseline.quiet_after_fault
                 };
                 let is_blocked = |look: &Look| look.waiting > Some(LOCK_WAIT * self.scale);
-                self.watch(|look| !look.is_held || is_idle(look) || is_blocked(look), || scene.is_over.get())
-                    .await?;
+                let is_over =
+                    || scene.is_over.get() || since.elapsed() > scene.shell.limit + self.options.wait_limit;
+                self.watch(|look| !look.is_held || is_idle(look) || is_blocked(look), is_over).await?;
             }
             _ => {
                 let mut second = scene.second.lock().await;
@@ -304,6 +305,19 @@ impl Stage<'_> {
         self.proxy.order(Order::Release).await.map(drop)
     }
 
+    /// Keeps the run open while a rival's order waits for the retry of a job, which a queue may delay.
+    async fn await_rival(&self, baseline: &Baseline, fault: Option<Fault>) {
+        let follows_job = fault.is_some_and(|it| it.sequel.is_some() && it.client != Client::Command);
+        if !follows_job || !baseline.has_queue {
+            return;
+        }
+
+        let late = Instant::now() + self.options.wait_limit;
+        while self.proxy.is_attended() && Instant::now() < late {
+            sleep(LOOK_EVERY).await;
+        }
+    }
+
     /// Waits until the usual writes or the failure have come, and then until only background remains.
     async fn await_end(&self, scene: &Scene<'_>, ran: &mut Ran, fault: Option<Fault>) -> Res<()> {
         let (baseline, began) = (scene.baseline, Instant::now());
@@ -311,6 +325,7 @@ impl Stage<'_> {
             ran.is_quiet = self.await_quiet(baseline.quiet).await?;
             ran.requests = self.proxy.read().await?.requests;
             if ran.hit().is_some() {
+                self.await_rival(baseline, fault).await;
                 ran.orders.extend(scene.second.lock().await.take());
                 ran.is_quiet = ran.is_quiet && self.await_quiet(baseline.quiet_after_fault).await?;
                 ran.requests = self.proxy.read().await?.requests;
@@ -417,7 +432,7 @@ impl Stage<'_> {
             self.watch(|_| Instant::now() >= ends, || is_over.get()).await?;
             self.proxy.order(Order::Release).await
         };
-        tokio::try_join!(place, end_outage)?;
+        tokio::try_join!(place, self.proxy.attend(end_outage))?;
 
         self.await_quiet(baseline.quiet_after_fault).await.map(|_| count.get())
     }
@@ -467,7 +482,7 @@ impl Stage<'_> {
 
         let act = async { self.act(&scene, fault).await.inspect(|_| scene.is_over.set(true)) };
         let Some(fault) = fault else { return act.await };
-        let (mut ran, ()) = tokio::try_join!(act, self.intervene(&scene, fault, copy))?;
+        let (mut ran, ()) = tokio::try_join!(act, self.proxy.attend(self.intervene(&scene, fault, copy)))?;
 
         // A worker's request may be held so late that the second order begins only after the last look for it.
         if let Some(second) = scene.second.lock().await.take() {
