@@ -63,9 +63,9 @@ test("the search leads to a page, and asks nothing of another host", async () =>
   await page.locator("#mdbook-search-toggle").click();
   await page.waitForFunction(() => window.search?.index !== undefined);
   await page.locator("#mdbook-searchbar").pressSequentially("forced recovery");
-  await page.locator("#mdbook-searchresults a[href*='guides/recovery.html']").first().click();
-  await page.waitForURL(/guides\/recovery\.html/);
+  await page.locator("#mdbook-searchresults a[href*='guides/upgrading.html']").first().click();
+  await page.waitForURL(/guides\/upgrading\.html/);
 
-  assert.equal(await page.locator("main h1").textContent(), "Recovery");
+  assert.equal(await page.locator("main h1").textContent(), "Recovery, restarts and upgrades");
   assert.deepEqual(troubles, []);
 });

@@ -227,7 +227,7 @@ fn the_tutorial() {
 
 #[test]
 fn a_load_survives_a_kill() {
-    follow("readme-load", "docs/guides/your-application.md", "A load");
+    follow("readme-load", "docs/guides/faults.md", "A load");
 }
 
 #[test]
@@ -261,13 +261,13 @@ fn the_path_of_a_learner() {
 #[test]
 fn the_path_of_a_site() {
     if plait_tests::need::site() {
-        follow("readme-5", "docs/guides/your-application.md", "Run a whole site");
+        follow("readme-5", "docs/guides/faults.md", "Run a whole site");
     }
 }
 
 #[test]
 fn the_path_of_an_application() {
-    follow("readme-2", "docs/guides/your-application.md", "A drill");
+    follow("readme-2", "docs/guides/faults.md", "A drill");
 }
 
 #[test]

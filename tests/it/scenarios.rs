@@ -1,4 +1,4 @@
-//! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/learn/galera-side-by-side.md).
+//! The two- and three-node scenarios of Galera's test suites, with stricter checks (see docs/internals/galera.md).
 //! Those that are only scripts are in `tests/scenarios/galera`. The tests here need more, such as a node's files or other limits.
 
 mod status;

@@ -24,12 +24,14 @@ fn the_help_errors_and_comments_name_pages_that_exist() {
     none("a path below docs/ names a page", missing_pages(&root()));
 }
 
-/// The book has only the pages of the index.
+/// The book has only the pages of the three indexes.
 #[test]
 fn the_index_lists_each_page() {
-    let index = fs::read_to_string(root().join("docs/README.md")).expect("the index");
-    let listed: Vec<String> =
-        index.lines().filter(|line| line.starts_with("- [")).flat_map(targets).collect();
+    let mut listed = Vec::new();
+    for directory in ["", "internals/", "decisions/"] {
+        let index = fs::read_to_string(root().join(format!("docs/{directory}README.md"))).expect("the index");
+        listed.extend(targets(&index).iter().map(|target| format!("{directory}{target}")));
+    }
 
     let mut unlisted = Vec::new();
     for page in pages() {
@@ -38,7 +40,7 @@ fn the_index_lists_each_page() {
             unlisted.push(page.path);
         }
     }
-    none("docs/README.md has a line for each page", unlisted);
+    none("an index links to each page", unlisted);
 }
 
 #[test]

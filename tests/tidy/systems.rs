@@ -12,7 +12,7 @@ const MAY_USE_LINUX: [&str; 10] = [
     // A site needs the mount.
     "client/platform/site/src/level/",
     "tests/it/",
-    "tests/tier_b/",
+    "tests/turmoil/",
     "tests/tidy/",
     "tests/fuzz/",
     "tests/examples/",

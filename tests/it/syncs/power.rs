@@ -3,7 +3,7 @@
 //! The cluster lives on ext4 on a loop device. A copy of the device's file has only what ext4 has written, and
 //! nothing from the page cache above it. The cluster must start from that copy with each acknowledged write.
 
-#[path = "../../mission/writers.rs"]
+#[path = "../../chaos/writers.rs"]
 mod writers;
 
 use super::WAIT_MAX;

@@ -26,7 +26,7 @@ interface Cluster {
 
 interface Unit { name: string; role: string; node: string | null; state: string; ready: boolean; is_site: boolean }
 
-// docs/reference/buyers.md describes a request. The times of a hop count from the beginning of its request.
+// docs/internals/formats.md describes a request. The times of a hop count from the beginning of its request.
 interface Hop { at: string; from: number; to: number | null; failed?: boolean; note: string }
 
 interface BuyerRequest {
