@@ -5,6 +5,11 @@ use plait_tests::sql::{Answer, Session};
 use plait_tests::{need, wait};
 use std::time::Duration;
 
+pub(crate) fn is_frozen(process: &plait_tests::cluster::Process) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.pid)).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T'))
+}
+
 const SOON: Duration = Duration::from_secs(60);
 
 /// Repeats a statement until it succeeds. Until then, only errors that allow a retry are accepted.

@@ -1,6 +1,7 @@
 //! One client's long command, a short freeze or an election disconnects and refuses nobody else.
 
 use super::{ask, at, connect, copy, front, select, writable};
+use crate::faults::is_frozen;
 use plait_client::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::raw::{self, Raw, Told};
@@ -159,6 +160,10 @@ fn the_doors_hold_connections_through_a_freeze_and_an_election() {
         let leader = cluster.leader();
         let process = cluster.process(leader).expect("it runs");
         process.signal(signal);
+        // On a busy machine the leader can still take a connection, which its proxy must then close.
+        wait::until("the signal has taken effect", ANSWER_MAX, || {
+            if !process.alive() || is_frozen(&process) { Ok(()) } else { Err("the leader runs".to_owned()) }
+        });
         std::thread::scope(|scope| {
             for port in [front(&cluster), cluster.base + 21 + u16::from(leader % 3)] {
                 scope.spawn(move || {

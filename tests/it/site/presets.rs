@@ -1,13 +1,9 @@
 //! The shop and WordPress, through the failures of their nodes and units.
 
 use super::{Site, WAIT_MAX, fetch};
+use crate::faults::is_frozen;
 use plait_tests::cluster::Process;
 use plait_tests::wait;
-
-fn is_frozen(process: &Process) -> bool {
-    let stat = std::fs::read_to_string(format!("/proc/{}/stat", process.pid)).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T'))
-}
 
 #[test]
 #[ignore = "nightly"]
