@@ -140,8 +140,10 @@ impl MySql {
         let mysql = MySql(command.stdin(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
 
         wait::until("MySQL answers", LIMIT, || {
-            let ran =
-                run(Command::new(programs.join("mysql")).args(login(port).split(' ')).arg("-eDO 1"), LIMIT);
+            let ran = run(
+                Command::new(programs.join("mysql")).args(login(port).split(' ')).args(["-e", "DO 1"]),
+                LIMIT,
+            );
             if ran.code == Some(0) { Ok(()) } else { Err(ran.to_string()) }
         });
         mysql
