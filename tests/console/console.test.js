@@ -240,6 +240,9 @@ test("a table, a row, a key and a file with the name of a script stay text, also
   await cluster.json("files", "mkdir", "var/<script>");
   await cluster.json("sql", "-e", `CREATE TABLE ${name} (${name} VARCHAR(80) PRIMARY KEY, n INT); INSERT INTO ${name} VALUES ('${MARKUP}', 0)`);
   await press("SQL sessions");
+  // An earlier test may have killed the session's node. Its next statement then only reports the lost connection.
+  await press("Roll back A");
+  await shows("#session-A .answer:last-child", /ROLLBACK|has lost its connection/);
   await page.fill("#session-A textarea", `BEGIN; SELECT * FROM ${name}; UPDATE ${name} SET n = 1`);
   await press("Run A");
   await shows("#session-A td", MARKUP);
