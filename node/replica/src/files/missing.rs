@@ -100,6 +100,11 @@ impl Missing {
         self.chunks.get(name).is_some_and(Wanted::is_lost)
     }
 
+    /// Returns whether a request for this chunk has failed before.
+    pub fn has_failed(&self, name: &Digest) -> bool {
+        self.chunks.get(name).is_some_and(|wanted| wanted.failed.is_some())
+    }
+
     /// Adds a chunk, which is not requested before `due`.
     pub fn add(&mut self, due: Mono, Chunk { name, bytes }: Chunk) {
         self.chunks.entry(name).or_insert_with(|| {

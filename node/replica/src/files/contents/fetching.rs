@@ -77,7 +77,8 @@ impl Replica {
         while let Some((from, name)) = self.files.contents.missing.next_request(now.mono, background_max) {
             match self.config.single {
                 true => self.note_lack(now, from, name),
-                false if rare::forced(Site::FetchLost) => {}
+                // Only a chunk's first request is lost, so that its reader is delayed and never refused.
+                false if !self.files.contents.missing.has_failed(&name) && rare::forced(Site::FetchLost) => {}
                 false => self.tell_about_chunk(from, Message::Fetch { name }),
             }
         }
