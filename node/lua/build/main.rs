@@ -29,9 +29,14 @@ fn main() -> Result<()> {
         }
         fs::write(fixed.join(file), text.replace(old, new))?;
     }
-    // Lua 5.1 relies on signed integers that wrap. The linker sees this library before mlua, which needs all of it.
+    // Lua 5.1 relies on signed integers that wrap.
     build.define("LUA_USE_POSIX", None).flag("-fwrapv").opt_level(2).warnings(false);
-    Ok(build.link_lib_modifier("+whole-archive").try_compile("plait_lua")?)
+
+    // The linker sees this library before mlua, which needs all of it. Only Apple's linker searches a library again.
+    if env::var("CARGO_CFG_TARGET_VENDOR")? != "apple" {
+        build.link_lib_modifier("+whole-archive");
+    }
+    Ok(build.try_compile("plait_lua")?)
 }
 
 fn files(directory: &Path) -> Result<Vec<PathBuf>> {

@@ -1,4 +1,4 @@
-//! Where a function is refused, its caller writes zeros, reads on another thread, or uses the page cache.
+//! Where a function is refused, its caller writes zeros, compacts a pack, reads on another thread, or uses the page cache.
 
 use super::needs_linux;
 use rustix::fs::FileType;

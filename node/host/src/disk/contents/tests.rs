@@ -147,7 +147,9 @@ fn space_of_dropped_chunks_is_given_back_and_the_others_stay() {
         });
         assert!(ends);
     };
-    drop_and_wait(&chunks[1..3], &|| first.metadata().unwrap().blocks() * 512 < 15 * EACH as u64);
+    // Only Linux frees a range in place. Elsewhere it stays until the pack is compacted.
+    let is_freed = || first.metadata().unwrap().blocks() * 512 < 15 * EACH as u64;
+    drop_and_wait(&chunks[1..3], &|| is_freed() == plait_system::IS_LINUX);
     drop_and_wait(&chunks[3..12], &|| !first.exists());
     packs.close();
     let left: Vec<_> = chunks[..1].iter().chain(&chunks[12..]).collect();
