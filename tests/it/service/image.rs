@@ -40,6 +40,19 @@ const CONTAINER: &str = r#"
     sql() { mariadb --no-defaults -h 192.0.2.1 -P 3306 -N "$@"; }
 "#;
 
+/// Gives the container a host, from which `ask` requests a page. A published port keeps the browser's header `Host`.
+const HOST: &str = r#"
+    mount -t tmpfs none /run
+    ip netns add host
+    ip link add inside type veth peer name outside netns host
+    ip address add 198.51.100.2/24 dev inside
+    ip link set inside up
+    ip -n host address add 198.51.100.1/24 dev outside
+    ip -n host link set outside up
+
+    ask() { ip netns exec host curl -s -o /dev/null -w '%{http_code} ' --noproxy '*' --connect-to ::198.51.100.2: "$@"; }
+"#;
+
 fn can_run(cluster: &Cluster) -> bool {
     let has_namespaces = || cluster.shell("unshare --net --pid --fork --mount-proc true").code == Some(0);
     ["ip", "pkill", "script", "setpriv", "tini", "mariadb", "redis-cli"]
@@ -196,16 +209,8 @@ fn pages_open_from_another_network_with_their_tokens_and_data_stays_closed() {
         return;
     }
 
-    // The user's shell runs `plait up` and `plait play`. A published port keeps the browser's header `Host`.
+    // The user's shell runs `plait up` and `plait play`.
     let script = r#"
-        mount -t tmpfs none /run
-        ip netns add host
-        ip link add inside type veth peer name outside netns host
-        ip address add 198.51.100.2/24 dev inside
-        ip link set inside up
-        ip -n host address add 198.51.100.1/24 dev outside
-        ip -n host link set outside up
-
         chown 1000 /mnt/plait
         mkfifo /mnt/keys
         unset PLAIT_ADVERTISE_HOST
@@ -215,7 +220,6 @@ fn pages_open_from_another_network_with_their_tokens_and_data_stays_closed() {
         echo 'plait up && plait play --no-open' >&4
         until grep -q 'playground is at' /mnt/log; do kill -0 $service; sleep 0.1; done
 
-        ask() { ip netns exec host curl -s -o /dev/null -w '%{http_code} ' --noproxy '*' --connect-to ::198.51.100.2: "$@"; }
         console=$(grep -o 'http://127.0.0.1:13300/?token=[0-9a-zA-Z]*' /mnt/log)
         play=$(grep -o 'http://127.0.0.1:13299/?token=[0-9a-zA-Z]*' /mnt/log)
         ask "$console"; ask "http://127.0.0.1:13300/api/recording?${console#*\?}"; ask http://127.0.0.1:13300/api/recording
@@ -227,9 +231,49 @@ fn pages_open_from_another_network_with_their_tokens_and_data_stays_closed() {
         kill -TERM $service
         wait $service
         pgrep -c plait-node || true"#;
-    let ran = in_container(&cluster, script).ok();
+    let ran = in_container(&cluster, &format!("{HOST}{script}")).ok();
 
     assert_eq!(ran.out, "200 200 401 200 200 200 401 \n0.0.0.0:13299 0.0.0.0:13300\n0\n", "{ran}");
+}
+
+#[test]
+fn a_shell_on_a_terminal_starts_a_site_whose_front_opens_from_another_network() {
+    let cluster = Cluster::new("image-terminal");
+    if !can_run(&cluster) || !need::program("curl") || !need::site() {
+        return;
+    }
+    fs::create_dir(cluster.home.join("init")).unwrap();
+    fs::write(cluster.home.join("init/1.sql"), "CREATE TABLE seed SELECT 7 n").unwrap();
+
+    // The site needs FUSE. The terminal repeats what is typed, so the awaited words are not typed as they are printed.
+    let script = r#"
+        umount /dev/fuse
+        mkfifo /mnt/keys
+        touch /mnt/log
+        unset PLAIT_ADVERTISE_HOST
+        script -qec /mnt/image/container-start /dev/null < /mnt/keys >> /mnt/log 2>&1 &
+        service=$!
+        exec 4> /mnt/keys
+        await() { until grep -q "$1" /mnt/log; do kill -0 $service; sleep 0.1; done; }
+
+        echo 'plait site up --foreground; echo ended:$?' >&4
+        await 'ready for connections\|ended:[0-9]'
+        cat /mnt/log >&2
+        ask http://127.0.0.1:13380/
+        ask http://127.0.0.1:13380/cart
+        plait sql 'SELECT n FROM seed' | tail -n 1
+        ss -Hltn | awk '$4 !~ /^127/ { print $4 }' | sed 's/.*://' | sort -u | xargs
+
+        printf '\3' >&4
+        await 'ended:[0-9]'
+        grep -o 'ended:[0-9]\+' /mnt/log
+        pgrep -c 'plait-node|nginx' || true
+
+        echo 'exit 3' >&4
+        wait $service || echo "exit code $?""#;
+    let ran = in_container(&cluster, &format!("{HOST}{script}")).ok();
+
+    assert_eq!(ran.out, "200 200 7\n13300 13380\nended:0\n0\nexit code 3\n", "{ran}");
 }
 
 #[test]

@@ -4,11 +4,11 @@ mod drill;
 mod scale;
 mod status;
 
+use super::up::seed::Seed;
 use crate::cli::{Ctx, UpArgs};
 use crate::say;
 use clap::{Args, Subcommand};
 use plait_control::fail::{Code, Fail, Res, nearest};
-use plait_control::ops::up as cluster;
 use plait_control::slot::Slot;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::text::quoted;
@@ -21,6 +21,7 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 const PAGE_MAX: Duration = Duration::from_secs(120);
 
@@ -116,10 +117,12 @@ pub struct SiteArgs {
 }
 
 /// Ends the program at Ctrl-C, even in the middle of a long copy. No step of `plait site up` is harmed by that.
-fn exit_on_interrupt(ctx: &Ctx) {
+/// It does so only while the result is kept.
+fn exit_on_interrupt(ctx: &Ctx) -> oneshot::Sender<()> {
+    let (guard, released) = oneshot::channel();
     let (say, again, own) = (ctx.say, ctx.command("site up"), ctx.control());
     let wait = async move {
-        let _ = own.cancelled_by_signals(own.unless_cancelled(std::future::pending::<Res<()>>())).await;
+        let _ = own.cancelled_by_signals(own.unless_cancelled(async { Ok(released.await) })).await;
         if !own.is_cancelled() {
             return Ok(ExitCode::SUCCESS);
         }
@@ -129,18 +132,18 @@ fn exit_on_interrupt(ctx: &Ctx) {
         std::process::exit(Code::Interrupted as i32)
     };
     std::thread::spawn(|| crate::cli::block_on(wait));
+    guard
 }
 
 async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
-    exit_on_interrupt(ctx);
     let SiteArgs { app, preset, with, root, writable, cron, env, workers, routing, otlp, mistakes, cluster } =
         args;
-    // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
-    let port_base = cluster.port_base.filter(|_| !ctx.place.lab().exists());
-    let cluster = cluster::Options { port_base, timing_scale: cluster.timing_scale, set: cluster.set };
+    let prepared = super::up::prepare(ctx, &cluster, Seed::default()).await?;
+
+    let interruptible = exit_on_interrupt(ctx);
     let source = app.map(Source::Directory).or(preset.map(Source::Preset));
     let options = up::Options {
-        cluster,
+        cluster: prepared.options.clone(),
         source,
         root,
         writable,
@@ -152,7 +155,10 @@ async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
         otlp,
         mistakes,
     };
-    status::started(ctx, up::up(&ctx.control(), &options).await?).await
+    status::started(ctx, up::up(&ctx.control(), &options).await?).await?;
+    drop(interruptible);
+
+    if prepared.is_foreground { prepared.in_foreground(ctx).await } else { Ok(()) }
 }
 
 /// The units that a name stands for: one unit, those of a node or of a level, or all.

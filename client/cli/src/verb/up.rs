@@ -27,7 +27,22 @@ fn take_flag(flags: &mut Vec<String>, key: &str) -> Option<String> {
     flags.extract_if(.., |flag| flag.starts_with(key)).last().map(|flag| flag[key.len()..].to_owned())
 }
 
-async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
+/// A start whose seed data are loaded.
+pub(crate) struct Prepared {
+    pub options: up::Options,
+    pub is_foreground: bool,
+    client_user: Option<&'static str>,
+}
+
+impl Prepared {
+    /// Starts the cluster if it is down, and keeps it until a signal comes or it is stopped.
+    pub(crate) async fn in_foreground(&self, ctx: &Ctx) -> Res<()> {
+        Box::pin(foreground::in_foreground(ctx, &self.options, self.client_user)).await
+    }
+}
+
+/// Loads the seed data into a new cluster, and takes the options that are no settings of the nodes.
+pub(crate) async fn prepare(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<Prepared> {
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
     let mut options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
@@ -35,10 +50,15 @@ async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
     let is_foreground = take_flag(&mut options.set, "foreground=").is_some();
 
     Box::pin(seed.plant(ctx, &options)).await?;
-    if is_foreground {
-        return Box::pin(foreground::in_foreground(ctx, &options, seed.client_user)).await;
+    Ok(Prepared { options, is_foreground, client_user: seed.client_user })
+}
+
+async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
+    let prepared = prepare(ctx, args, seed).await?;
+    if prepared.is_foreground {
+        return prepared.in_foreground(ctx).await;
     }
-    show(ctx, up::up(&ctx.control(), &options, None).await?)
+    show(ctx, up::up(&ctx.control(), &prepared.options, None).await?)
 }
 
 /// Starts the cluster from the data of one node. The others join with no data.
