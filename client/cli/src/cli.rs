@@ -378,10 +378,9 @@ pub enum Verb {
     #[command(hide = true)]
     Unit(verb::unit::UnitArgs),
     /// Undo a long operation whose command was killed, or wait until that is done
-    #[command(hide = true)]
     UndoOperation {
         /// Be the background process of an operation that runs
-        #[arg(long)]
+        #[arg(long, hide = true)]
         guard: bool,
     },
     /// The background process of a cluster

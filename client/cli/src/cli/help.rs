@@ -33,7 +33,7 @@ pub(super) const GROUPS: [(&str, &[&str]); 7] = [
     ),
     ("Use the data and host a site", &["cache", "files", "env", "site", "project", "environment", "deploy"]),
     ("Look inside", &["ls", "events", "logs", "wait", "jobs", "config", "doctor", "debug"]),
-    ("Operate", &["backup", "rotate", "failover", "bootstrap", "hosts", "attach"]),
+    ("Operate", &["backup", "rotate", "failover", "bootstrap", "hosts", "attach", "undo-operation"]),
     (
         "Test and measure",
         &["test", "sweep", "run", "drill", "load", "probe", "compare", "risks", "chaos", "bench"],

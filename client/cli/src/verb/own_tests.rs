@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum OwnTestsVerb {
-    /// Fail each request of your application in turn, and find its lost and doubled orders
+    /// Fail each request of your application in turn, and find its lost and doubled writes
     Sweep(Box<SweepArgs>),
     /// Inject a fault into one request at the proxy: plait aim answer-lost COMMIT
     Aim(AimArgs),

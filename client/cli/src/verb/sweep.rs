@@ -26,22 +26,22 @@ pub struct SweepArgs {
     /// A shell command for a worker or a server, which the sweep starts, kills and restarts
     #[arg(long, value_name = "COMMAND")]
     worker: Vec<String>,
-    /// A query with one row for each order, which has the order's name in it [default: compare with runs without a fault]
+    /// A query with one row for each stored operation, which has the operation's name in it [default: compare with runs without a fault]
     #[arg(long, value_name = "SQL", requires = "application")]
     orders: Option<String>,
-    /// A query that must return no row; @plait_order is the order's name
+    /// A query that must return no row; @plait_order is the operation's name
     #[arg(long, value_name = "SQL")]
     check: Vec<String>,
     /// A shell command that must succeed, for state outside the database
     #[arg(long, value_name = "COMMAND")]
     check_command: Vec<String>,
-    /// Undo each run after the first, so that all begin with the same data and the first order can get faults too; this also undoes other clients' writes
+    /// Undo each run after the first, so that all begin with the same data and the first operation can get faults too; this also undoes other clients' writes
     #[arg(long)]
     reset: bool,
     /// A shell command that prepares each run
     #[arg(long, value_name = "COMMAND")]
     before: Option<String>,
-    /// A shell command that runs after each order, as cron would; its requests get failures too
+    /// A shell command that runs after each operation, as cron would; its requests get failures too
     #[arg(long, value_name = "COMMAND")]
     settle: Option<String>,
     /// The database of your production: innodb (one MySQL or MariaDB) or galera [default: Galera's errors, and this cluster's locks]

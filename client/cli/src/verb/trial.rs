@@ -37,7 +37,7 @@ pub(crate) fn by_chance(ctx: &Ctx) -> (&'static str, String) {
     (
         "not shown",
         format!(
-            "these faults came at random moments; to make each request fail in turn: {}",
+            "each fault came at one moment only; to make each request fail in turn: {}",
             ctx.command("sweep")
         ),
     )
