@@ -74,6 +74,7 @@ jobs:
           name: logs-${{ matrix.tier }}
           path: |
             target/checks/*.log
+            target/checks/nightly/
             target/checks/plans/
 
   packages:

@@ -126,3 +126,40 @@ fn a_step_that_runs_no_test_fails() {
     let empty = step_with(0);
     assert!(empty.code == Some(1) && empty.out.contains("this step ran no test"), "{empty}");
 }
+
+#[test]
+fn a_nightly_run_resumes_only_on_the_same_unchanged_commit() {
+    let cluster = Cluster::new("record");
+    let tests = plait_tests::tree::root().join("tests");
+    let commit = "git -c user.name=a -c user.email=a@example.org commit -q --allow-empty -m a";
+    // Returns the steps that were run, and the totals.
+    let nightly = |before: &str| {
+        let script = format!(
+            r#"mkdir -p checkout logs; cd checkout; {before}; LOGS=../logs PROFILE=test
+            source '{tests}/steps'; source '{tests}/record'
+            run() {{
+                echo "ran $1"
+                case $1 in
+                good) step good true ;;
+                bad) step bad false ;;
+                skipping) test_step skipping printf 'skipped: a\ntest result: ok. 2 passed; 0 failed' ;;
+                esac
+            }}
+            open_record
+            for name in good bad skipping; do run_once $name; done
+            echo "ran $passed/$failed/$skipped""#,
+            tests = tests.display()
+        );
+        let out = cluster.shell(&script).ok().out;
+        out.lines().filter_map(|line| line.strip_prefix("ran ")).collect::<Vec<_>>().join(" ")
+    };
+    let (all, resumed) = ("good bad skipping 2/1/1", "bad skipping 2/1/1");
+    let allow_skips = "unset PLAIT_REQUIRE PLAIT_ONLY PLAIT_ZOO_SUBSET";
+
+    assert_eq!(nightly(&format!("{allow_skips}; git init -q; {commit}")), all);
+    assert_eq!(nightly(allow_skips), resumed);
+    assert_eq!(nightly(&format!("{allow_skips}; PLAIT_ONLY=a")), all);
+    assert_eq!(nightly(&format!("{allow_skips}; touch changed")), all);
+    assert_eq!(nightly(&format!("{allow_skips}; rm changed")), resumed);
+    assert_eq!(nightly(&format!("{allow_skips}; {commit}")), all);
+}
