@@ -148,7 +148,9 @@ fn each_row_moves_with_the_events_that_it_counts() {
     if !need::program("mariadb") {
         return;
     }
-    let cluster = Cluster::up("status-rows");
+    let mut cluster = Cluster::new("status-rows");
+    cluster.set("sql.replay", "on");
+    cluster.start();
     let mut on = [1, 2, 3].map(|node| Session::open(&cluster, node));
     on[0].rows("CREATE TABLE t (id INT PRIMARY KEY, v INT)");
     on[0].rows("INSERT INTO t VALUES (1, 0), (2, 0)");

@@ -160,7 +160,7 @@ def webhook(mode):
 def sentinel():
     """Acknowledges an order that it has not stored, if no Sentinel answers after a failure."""
     try:
-        cache().sadd("orders", ORDER)
+        cache().sadd("sentinel:orders", ORDER)
     except redis.RedisError:
         time.sleep(0.2)
         for address in os.environ["PLAIT_SENTINEL_NODES"].split(","):

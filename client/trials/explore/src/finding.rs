@@ -159,10 +159,14 @@ impl Finding {
         }
 
         // A longer number may make its line longer, but must not add one.
-        let comments = wrapped(&self.sentence, COMMENT_CHARS);
+        let mut comments = wrapped(&self.sentence, COMMENT_CHARS);
+        let heading_lines = 1 + comments.len();
+        if let Some(first) = comments.first_mut() {
+            *first = draft.renumbered(first, heading_lines);
+        }
+
         let mut lines = vec![format!("{} {}:", Finding::HEADING, scenario.name.escape_debug())];
-        lines.push(format!("# {}", draft.renumbered(&comments[0], 1 + comments.len())));
-        lines.extend(comments[1..].iter().map(|line| format!("# {line}")));
+        lines.extend(comments.iter().map(|line| format!("# {line}")));
         lines.extend(draft.0.into_iter().map(|(_, text)| text));
         lines.join("\n") + "\n"
     }

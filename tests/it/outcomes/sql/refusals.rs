@@ -385,6 +385,9 @@ fn fill_share(_: &Cluster, admin: &mut Raw) {
     for size in [1_000_000, 20_000] {
         repeat_until_full(admin, |_| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))"));
     }
+
+    // The last row may fit to the byte. The small rows need room to be reset, and a spoiled one still has none.
+    admin.ok("DELETE FROM ballast.t ORDER BY id DESC LIMIT 1");
 }
 
 /// Creates wide tables without rows. Each node measures its own memory, so each must refuse one.
