@@ -67,6 +67,10 @@ def cell(samples: list[float]) -> str:
     if len(samples) < 2:
         sys.exit("a figure has only one run, and so no spread; run bench/measure.py again")
 
+    is_exact_count = isinstance(samples[0], int) and len(set(samples)) == 1
+    if is_exact_count:
+        return f"{samples[0]:,}"
+
     low, median, high = map(rounded, [min(samples), statistics.median(samples), max(samples)])
     return median if low == high else f"{median} ({low}–{high})"
 
