@@ -228,7 +228,8 @@ fn locks_end_at_the_proof_of_a_death() {
     }
     let mut cluster = Cluster::new("dead-locks");
     cluster.set("limits.lock_timeout", "3600s");
-    let has_files = need::met("fuse", cluster.start()["files"].is_string(), "can't be used here");
+    let is_mounted = cluster.start()["files"].is_string();
+    let has_files = plait_system::IS_LINUX && need::met("fuse", is_mounted, "can't be used here");
     let lock_file = |node: u8| {
         let path = cluster.dir().join(format!("files/n{node}/var/lock"));
         let file =
