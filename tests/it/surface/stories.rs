@@ -21,7 +21,8 @@ pub const CLUSTER: Story = Story {
         throttle n1-n2 --rate 1mbit, clock n1 +1h, status, heal, wait, \
         cache CONFIG SET maxmemory-policy noeviction maxmemory 1, status, cache CONFIG SET maxmemory 1gb, \
         pause n3, resume n3, wait, stop n3, start n3, kill n3, \
-        start n3, drill kill, explain, jobs, rotate, lab ls, power-off n3, chaos list, chaos run --seed 1, down",
+        start n3, drill kill, explain, jobs, rotate, undo-operation, lab ls, power-off n3, chaos list, \
+        chaos run --seed 1, down",
 };
 
 /// A job that has just begun may have no step yet, so one has ended before `jobs ls`.
