@@ -98,6 +98,11 @@ fn sql_refused_by_small_limits() {
 }
 
 #[test]
+fn sql_refused_by_a_busy_node() {
+    run_sql(&sql::refusals::ONE_PROPOSAL, &[sql::refusals::BY_A_BUSY_NODE], Coverage::Sample);
+}
+
+#[test]
 fn the_cache() {
     run_cache(Coverage::Sample);
 }
@@ -112,8 +117,7 @@ fn the_files() {
 
 #[test]
 fn sql_refused_by_a_full_disk() {
-    let full = sql::refusals::BY_THE_BUDGET.iter().find(|it| it.name == FULL_SHARE).unwrap();
-    run_sql(&SMALL_DISK, &[std::slice::from_ref(full)], Coverage::Sample);
+    run_sql(&SMALL_DISK, &[&[sql::refusals::FULL_DISK]], Coverage::Sample);
 }
 
 #[test]
@@ -146,9 +150,11 @@ fn a_node_that_is_cut_off() {
 #[ignore = "nightly"]
 fn all_combinations() {
     use sql::refusals::{
-        BUDGET, BY_CONSTRAINTS, BY_OTHER_SESSIONS, BY_SMALL_LIMITS, BY_THE_BUDGET, SMALL_LIMITS,
+        BUDGET, BY_A_BUSY_NODE, BY_CONSTRAINTS, BY_OTHER_SESSIONS, BY_SMALL_LIMITS, BY_THE_BUDGET,
+        ONE_PROPOSAL, SMALL_LIMITS,
     };
     run_sql(&BUDGET, &[BY_CONSTRAINTS, BY_OTHER_SESSIONS, BY_THE_BUDGET], Coverage::Full);
     run_sql(&SMALL_LIMITS, &[BY_SMALL_LIMITS], Coverage::Full);
+    run_sql(&ONE_PROPOSAL, &[BY_A_BUSY_NODE], Coverage::Full);
     run_cache(Coverage::Full);
 }

@@ -27,9 +27,18 @@ const SETTLING_MAX: Duration = Duration::from_secs(10);
 pub fn create_schema(cluster: &Cluster, bases: usize) {
     let mut admin = Raw::open(cluster, 1);
     for statement in include_str!("sql/schema.sql").split("\n\n") {
-        admin.ok(statement);
+        prepare(&mut admin, statement);
     }
     state::insert_initial_rows(&mut admin, (0..bases as i64).map(|index| index * state::IDS));
+}
+
+/// Runs a statement that prepares cases. It must succeed as soon as the node has room for its proposal.
+fn prepare(admin: &mut Raw, statement: &str) {
+    let told = wait::until("the node takes a proposal", PATIENCE, || match admin.query(statement) {
+        Told::Error(1205, _, text) if text.contains("proposals_max") => Err(text),
+        told => Ok(told),
+    });
+    assert_eq!(told, Told::Ok, "{statement:.80}");
 }
 
 /// Runs all cases of a refusal on a cluster that has the schema.
@@ -120,7 +129,7 @@ fn targets(refusal: &Refusal, write: &Write) -> Vec<usize> {
 fn reset_definition(admin: &mut Raw, write: &Write) {
     if let Effect::Define { reset } = write.effect {
         for statement in reset {
-            admin.ok(statement);
+            prepare(admin, statement);
         }
     }
 }

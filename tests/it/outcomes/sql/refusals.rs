@@ -276,23 +276,25 @@ pub const BY_THE_BUDGET: &[Refusal] = &[
         spoil: |row| row.size = 2_900_000,
         ..AIMED
     },
-    Refusal {
-        name: crate::outcomes::FULL_SHARE,
-        codes: &["1114"],
-        strikes: stores_body,
-        begin: fill_share,
-        end: drop_ballast,
-        spoil: |row| row.size = 100_000,
-        ..AIMED
-    },
+    Refusal { begin: fill_share_of_memory, ..FULL_DISK },
 ];
 
+/// A disk takes writes until one has passed its bound. The memory refuses that one too.
+pub const FULL_DISK: Refusal = Refusal {
+    name: crate::outcomes::FULL_SHARE,
+    codes: &["1114"],
+    strikes: stores_body,
+    begin: fill_share,
+    end: drop_ballast,
+    spoil: |row| row.size = 100_000,
+    ..AIMED
+};
+
 /// The settings for [`BY_SMALL_LIMITS`].
-pub const SMALL_LIMITS: [(&str, &str); 4] = [
+pub const SMALL_LIMITS: [(&str, &str); 3] = [
     ("host.memory_bytes_max", "128MiB"),
     ("sql.memory_bytes_max", "0"),
     ("limits.store.writeset_bytes_max", "256KiB"),
-    ("limits.proposals_max", "1"),
 ];
 
 pub const BY_SMALL_LIMITS: &[Refusal] = &[
@@ -302,17 +304,6 @@ pub const BY_SMALL_LIMITS: &[Refusal] = &[
         strikes: commits_body,
         spoil: |row| row.size = 270_000,
         ..AIMED
-    },
-    Refusal {
-        name: "too many commits at once",
-        codes: &["1205"],
-        // A TRUNCATE needs a commit of its own, so it could be refused after the transaction has committed.
-        strikes: |case| {
-            can_wait(case) && !case.transaction.is_some_and(|it| it.commit.starts_with("TRUNCATE"))
-        },
-        writers: 12,
-        is_racy: true,
-        ..NONE
     },
     // The rows have no share here, so the node refuses them for the memory that it measures.
     Refusal {
@@ -325,6 +316,19 @@ pub const BY_SMALL_LIMITS: &[Refusal] = &[
         ..NONE
     },
 ];
+
+/// The settings for [`BY_A_BUSY_NODE`]. A node also proposes by itself, so with them any commit may be refused.
+pub const ONE_PROPOSAL: [(&str, &str); 1] = [("limits.proposals_max", "1")];
+
+pub const BY_A_BUSY_NODE: &[Refusal] = &[Refusal {
+    name: "too many commits at once",
+    codes: &["1205"],
+    // A TRUNCATE needs a commit of its own, so it could be refused after the transaction has committed.
+    strikes: |case| can_wait(case) && !case.transaction.is_some_and(|it| it.commit.starts_with("TRUNCATE")),
+    writers: 12,
+    is_racy: true,
+    ..NONE
+}];
 
 fn stores_body(case: &Case) -> bool {
     case.write.stores_values() && case.write.effect != Effect::Add
@@ -385,8 +389,11 @@ fn fill_share(_: &Cluster, admin: &mut Raw) {
     for size in [1_000_000, 20_000] {
         repeat_until_full(admin, |_| format!("INSERT INTO ballast.t (body) VALUES (REPEAT('x', {size}))"));
     }
+}
 
-    // The last row may fit to the byte. The small rows need room to be reset, and a spoiled one still has none.
+/// The last row may fit to the byte. The small rows need room to be reset, and a spoiled one still has none.
+fn fill_share_of_memory(cluster: &Cluster, admin: &mut Raw) {
+    fill_share(cluster, admin);
     admin.ok("DELETE FROM ballast.t ORDER BY id DESC LIMIT 1");
 }
 

@@ -57,7 +57,7 @@ pub fn insert_initial_rows(admin: &mut Raw, bases: impl Iterator<Item = i64>) {
     let rows: Vec<String> = bases.flat_map(initial_ids).map(row).collect();
 
     for table in ["t", "plain"] {
-        admin.ok(&format!("INSERT INTO {table} VALUES {}", rows.join(", ")));
+        super::prepare(admin, &format!("INSERT INTO {table} VALUES {}", rows.join(", ")));
     }
 }
 
