@@ -143,6 +143,7 @@ fn gluster_keeps_the_files_through_a_kill_a_cut_and_a_lost_disk() {
     plait(&cluster, &["wipe", "n1"]).ok();
     plait(&cluster, &["up"]).ok();
     rejoins("n1", &["killed", "cut"]);
+    dead_ends::each_mount_reads_its_own_brick(&cluster);
     dead_ends::files_that_a_brick_has_lost_are_named_and_backed_up(&cluster);
 
     let processes = || {

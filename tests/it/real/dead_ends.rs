@@ -89,6 +89,29 @@ fn replicas_that_overflow_in_each_sync_are_not_coming_back(cluster: &Cluster) {
     cluster.plait(&["wait", "--timeout", "5m"]).ok();
 }
 
+/// A backup relies on this when it says whose copy it has.
+pub(super) fn each_mount_reads_its_own_brick(cluster: &Cluster) {
+    let nodes = ["n1", "n2", "n3"];
+    let name = "pub/media/own";
+    let mounted = |node: &str| cluster.dir().join("files").join(node).join(name);
+    std::fs::write(mounted("n1"), "--").unwrap();
+    cluster.plait(&["wait", "--for", "equal"]).ok();
+
+    for node in nodes {
+        let brick = cluster.dir().join(format!("real/{node}/gluster/brick/files"));
+        std::fs::write(brick.join(name), node).unwrap();
+    }
+
+    // A mount keeps what it has read or written for a second.
+    for node in nodes {
+        wait::until(&format!("{node} reads its own brick"), WAIT_MAX, || {
+            let content = std::fs::read_to_string(mounted(node)).unwrap();
+            if content == node { Ok(()) } else { Err(content) }
+        });
+    }
+    std::fs::remove_file(mounted("n1")).unwrap();
+}
+
 /// It needs root, so it runs only in the step `gluster`.
 pub(super) fn files_that_a_brick_has_lost_are_named_and_backed_up(cluster: &Cluster) {
     let name = "pub/media/lost";

@@ -151,6 +151,9 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
     let mut command = Command::new(tools::find("nsenter")?);
     command.args(["--net", "--target", &pid]).arg(tools::find("glusterfs")?);
     command.args(["--no-daemon", "--volfile-id=files", "--log-file=/dev/stderr", "--log-level=WARNING"]);
+    // GlusterFS reads from the brick that has the mount's host name. Here all three have it, so the brick is named.
+    command.arg("--xlator-option=files-replicate-0.choose-local=off");
+    command.arg(format!("--xlator-option=files-replicate-0.read-subvolume-index={}", keeper.slot.at()));
     command.arg(format!("--volfile-server={}", routed_ip(keeper.slot))).arg(&point);
     command.current_dir(&keeper.dir).stdin(Stdio::null()).kill_on_drop(true);
     let client = keeper.spawn(&mut command, Signal::TERM)?;
