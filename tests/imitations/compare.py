@@ -77,8 +77,13 @@ def galera(folder):
 
 
 def real_verdicts(start, scenarios):
+    verdicts = {}
     with tempfile.TemporaryDirectory() as folder, start(Path(folder)) as servers:
-        return {seed: orders.verdict(scenario, servers) for seed, scenario in scenarios.items()}
+        for seed, scenario in scenarios.items():
+            verdicts[seed] = orders.verdict(scenario, servers)
+            if len(verdicts) % 20 == 0:
+                print(f"{start.__name__}: {len(verdicts)} of {len(scenarios)} scenarios", file=sys.stderr)
+    return verdicts
 
 
 def imitated_verdicts(like, scenarios):
