@@ -37,7 +37,11 @@ class Server:
     def waiters(self):
         transactions = ask(self.monitor, "SHOW ENGINE INNODB STATUS")[0][2].rsplit("\nTRANSACTIONS\n")[-1]
         counted = int(ask(self.monitor, "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'")[0][1])
-        named = sum(process[6] == "User lock" for process in ask(self.monitor, "SHOW PROCESSLIST"))
+
+        # A session still shows this state when it has got the lock, until its thread runs.
+        waiting = [process[0] for process in ask(self.monitor, "SHOW PROCESSLIST") if process[6] == "User lock"]
+        [[holder]] = ask(self.monitor, "SELECT IS_USED_LOCK('a')")
+        named = sum(holder not in (None, session) for session in waiting)
         return min(counted, transactions.count("\nLOCK WAIT")) + named
 
     def catch_up(self):
@@ -166,6 +170,8 @@ def runs(scenario, placement, pool):
 
             order = [*order, ready[:1]]
             run.send(ready[:1])
+
+        assert not any(session.pending for session in run.sessions.values()), f"a step waits for nobody in\n{scenario.text()}"
         yield run
 
 
