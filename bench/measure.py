@@ -52,7 +52,7 @@ Store.perform_async(ENV.fetch("PLAIT_ORDER")) unless Sidekiq.server?
 
 def run(command: str) -> str:
     """Returns all that a command prints. Ends the script if the command fails."""
-    done = subprocess.run(shlex.split(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    done = subprocess.run(shlex.split(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
     if done.returncode != 0:
         sys.exit(f"{command} has failed with exit code {done.returncode}:\n{done.stdout}")
     return done.stdout
@@ -98,7 +98,7 @@ def cluster(words: str = "up") -> Iterator[float]:
         yield seconds(f"plait {words}")
     finally:
         # If the start has failed, there may be nothing to remove.
-        subprocess.run(["plait", "down", "--wipe"], capture_output=True)
+        subprocess.run(["plait", "down", "--wipe"], capture_output=True, check=False)
 
 
 def starts() -> Iterator[Row]:
@@ -281,7 +281,8 @@ def swept(label: str, tables: str, arguments: list[str]) -> Row:
     with cluster():
         run(f"plait sql -e {shlex.quote(tables)}")
         began = time.monotonic()
-        counts = json.loads(subprocess.run(["plait", "sweep", "--json", *arguments], capture_output=True).stdout)["counts"]
+        sweep = subprocess.run(["plait", "sweep", "--json", *arguments], capture_output=True, check=False)
+        counts = json.loads(sweep.stdout)["counts"]
         took = time.monotonic() - began
     return "sweep", label, {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
 

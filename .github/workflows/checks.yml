@@ -20,7 +20,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: cargo build-cluster && ./target/release/plait up && ./target/release/plait down
       - run: ./tests/run
 
@@ -31,7 +31,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
       - run: cargo build-cluster && ./target/release/plait up && ./target/release/plait down
       - run: /bin/bash ./tests/run
 
@@ -45,7 +45,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init
     steps:
       - uses: actions/checkout@v6
@@ -57,7 +57,7 @@ jobs:
           init-shell: none
       - uses: actions/setup-node@v6
         with:
-          node-version: 20
+          node-version: 26
       # Firefox refuses to run as root in the runner's home, which belongs to another user.
       - name: CI
         if: matrix.tier == 'ci'
@@ -93,7 +93,7 @@ jobs:
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - uses: dtolnay/rust-toolchain@master
         with:
-          toolchain: "1.95"
+          toolchain: "1.100"
           components: llvm-tools
       - run: cargo build --release --locked
       - name: The tag is the version

@@ -171,7 +171,7 @@ async fn one(
 /// Writes one row again and again, until its task is ended.
 async fn write(client: Client, ledger: Ledger, slot: Slot, number: usize) {
     let node = slot.to_string();
-    for value in 0.. {
+    for value in 0..i64::MAX {
         let began = ledger.begin(number, &node, "write", &Value::Null);
         let written = client.transact(&Script::new().put(TABLE, [1_000_000 + number as i64, value])).await;
         let outcome = if written.is_ok() { Outcome::Yes } else { Outcome::Unknown };

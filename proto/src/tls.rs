@@ -50,7 +50,7 @@ fn pem(setting: &str, path: &str) -> Result<Vec<u8>, String> {
     // PEM is ASCII, so this also decodes UTF-16.
     let text: String = bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect();
     let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
-    Ok(lines.flat_map(|line| line.bytes().chain([b'\n'])).collect())
+    Ok(lines.flat_map(|line| line.bytes().chain(*b"\n")).collect())
 }
 
 pub enum Socket<S> {

@@ -79,10 +79,11 @@ impl std::fmt::Display for Ran {
     }
 }
 
-/// The directory of the programs under test. The tests are built in the same one.
+/// The directory of the programs under test. The tests are built below it.
 pub fn programs() -> PathBuf {
     let test = std::env::current_exe().expect("a test is a file");
-    test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps").to_owned()
+    let build = test.ancestors().find(|directory| directory.ends_with("build"));
+    build.and_then(Path::parent).expect("tests are below target/<profile>/build").to_owned()
 }
 
 /// Path of a program under test.

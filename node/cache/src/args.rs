@@ -202,7 +202,7 @@ pub fn maybe_float(argument: &[u8]) -> Option<f64> {
     let is_too_large = n.is_infinite() && argument.last().is_some_and(|last| !last.is_ascii_alphabetic());
     let mut digits = argument.iter().take_while(|digit| !matches!(digit, b'e' | b'E'));
     let is_too_small = n == 0.0 && digits.any(|digit| matches!(digit, b'1'..=b'9'));
-    Some(n).filter(|_| !is_too_large && !is_too_small)
+    (!is_too_large && !is_too_small).then_some(n)
 }
 
 pub fn float(argument: &[u8]) -> Result<f64, Fail> {

@@ -276,7 +276,7 @@ impl Change {
             4 => Change::Bytes {
                 at: r.varint()? as usize,
                 remove: r.varint()? as usize,
-                insert: ByteString::from_slice(r.bytes()?),
+                insert: ByteString::from(r.bytes()?),
             },
             5 => {
                 let (at, remove) = (r.varint()? as usize, r.varint()? as usize);
@@ -306,7 +306,7 @@ fn replace_bytes(bytes: &mut ByteString, at: usize, remove: usize, insert: ByteS
     }
     let start = at.min(bytes.len());
     let mut text = std::mem::take(bytes).into_vec();
-    let removed = ByteString::from_slice(&text[start..start + remove]);
+    let removed = ByteString::from(&text[start..start + remove]);
     let added = at - start + insert.len();
     if start + remove == text.len() {
         text.truncate(start);

@@ -35,12 +35,12 @@ fn block(bytes: usize) -> usize {
 
 /// A key without its value. `expires`: its time of expiry; 0: none.
 pub fn key(name: &[u8], expires: u64) -> usize {
-    let outside = if name.len() > Key::new().inline_size() { block(name.len()) } else { 0 };
+    let outside = if name.len() > Key::inline_size() { block(name.len()) } else { 0 };
     KEY_BYTES + outside + if expires == 0 { 0 } else { EXPIRY_BYTES + block(name.len()) }
 }
 
 pub fn string(bytes: &ByteString) -> usize {
-    if bytes.len() > bytes.inline_size() { block(bytes.len()) } else { 0 }
+    if bytes.len() > ByteString::inline_size() { block(bytes.len()) } else { 0 }
 }
 
 /// An item of a list.

@@ -84,11 +84,7 @@ impl<V> DenseMap<V> {
         self.grow();
         let at = self.len;
         self.blocks.resize_with(at / BLOCK + 1, Vec::new);
-        self.blocks[at / BLOCK].push(Slot {
-            hash: self.hashing.hash_one(key),
-            key: Key::from_slice(key),
-            value,
-        });
+        self.blocks[at / BLOCK].push(Slot { hash: self.hashing.hash_one(key), key: Key::from(key), value });
         self.len += 1;
         self.link(at);
         at

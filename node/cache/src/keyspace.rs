@@ -416,7 +416,7 @@ impl Keyspace {
     pub(crate) fn change(&mut self, number: usize, key: &[u8], change: Change, wave: u64, now: u32) -> Undo {
         let place = self.before_change(number, key, change.is_noticed());
         let was = self.dbs[usize::from(place)].change(key, change, wave, now);
-        Undo::Key { place, key: Key::from_slice(key), was }
+        Undo::Key { place, key: Key::from(key), was }
     }
 
     /// Like [`change`](Self::change), but records no undo information, because the change is already committed.

@@ -13,9 +13,9 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 /// Bytes of a key or of an element.
 pub type Blob = Box<[u8]>;
 /// A key. A short one is stored inline, which saves an allocation and a cache miss.
-pub type Key = smallvec::SmallVec<[u8; 24]>;
+pub type Key = smallvec::SmallVec<u8, 24>;
 /// The value of a string key. A short one, such as a counter, is stored inline.
-pub type ByteString = smallvec::SmallVec<[u8; 16]>;
+pub type ByteString = smallvec::SmallVec<u8, 16>;
 pub type Fields = indexmap::IndexMap<Blob, Blob, Hashing>;
 pub type Members = indexmap::IndexSet<Blob, Hashing>;
 
@@ -60,8 +60,8 @@ pub enum Value {
 impl Clone for Value {
     fn clone(&self) -> Value {
         match self {
-            // `SmallVec::clone` would copy one byte at a time.
-            Value::Bytes(bytes) => Value::Bytes(ByteString::from_slice(bytes)),
+            // `SmallVec::clone` can reserve more than the length.
+            Value::Bytes(bytes) => Value::Bytes(ByteString::from(&bytes[..])),
             Value::List(items) => Value::List(items.clone()),
             Value::Hash(fields) => Value::Hash(fields.clone()),
             Value::Set(members) => Value::Set(members.clone()),
@@ -210,7 +210,7 @@ impl Value {
     pub fn decode(r: &mut Reader) -> Result<Value, codec::Error> {
         let kind = r.u8()?;
         Ok(match kind {
-            1 => Value::Bytes(ByteString::from_slice(r.bytes()?)),
+            1 => Value::Bytes(ByteString::from(r.bytes()?)),
             2 => {
                 Value::List((0..r.count("items")?).map(|_| Ok(r.bytes()?.into())).collect::<Result<_, _>>()?)
             }

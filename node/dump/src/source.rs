@@ -76,9 +76,8 @@ impl Source {
         loop {
             let BackupPart { rows, head, .. } = self.part(Some(BackupStep::default()))?;
             crate::progress::add(rows.iter().map(|it| it.len() as u64).sum());
-            rows.chunks_exact(2)
-                .try_for_each(|row| importer.row(&row[0], &row[1]))
-                .map_err(anyhow::Error::msg)?;
+            let (pairs, _) = rows.as_chunks();
+            pairs.iter().try_for_each(|[key, value]| importer.row(key, value)).map_err(anyhow::Error::msg)?;
             if !head.is_empty() {
                 return importer.finish(&head).map_err(anyhow::Error::msg);
             }

@@ -69,7 +69,7 @@ impl Checkpointed for Tree {
         let mut out = Filling { rows: Vec::new(), bytes: 0, bytes_max: bytes_max.max(1), budget };
         let first = cursor.first().copied().unwrap_or_default();
         let next = self.tables.list().into_iter().filter(|table| table.tag() >= first).find_map(|table| {
-            let after = Some(cursor).filter(|_| table.tag() == first);
+            let after = (table.tag() == first).then_some(cursor);
             table.export(at, since, after, &mut out)
         });
         Chunk { rows: out.rows, next }

@@ -15,11 +15,6 @@ pub(crate) fn errno(errno: Errno) -> fuser::Errno {
     fuser::Errno::from_i32(errno.number())
 }
 
-/// The twelve bits that `chmod` sets.
-pub(crate) fn mode(mode: u32) -> u16 {
-    (mode & 0o7777) as u16
-}
-
 pub(crate) fn kind(kind: Kind) -> FileType {
     match kind {
         Kind::File => FileType::RegularFile,
@@ -32,17 +27,15 @@ pub(crate) fn kind(kind: Kind) -> FileType {
     }
 }
 
-/// Returns the inode kind encoded in `mode`, or `None` if `mknod` can't create that kind.
-pub(crate) fn made_kind(mode: u32) -> Option<Kind> {
-    use rustix::fs::FileType;
-    match FileType::from_raw_mode(mode) {
-        _ if mode & 0o170_000 == 0 => Some(Kind::File),
+/// Returns `None` if `mknod` can't create that kind.
+pub(crate) fn made_kind(kind: FileType) -> Option<Kind> {
+    match kind {
         FileType::RegularFile => Some(Kind::File),
-        FileType::Fifo => Some(Kind::Pipe),
+        FileType::NamedPipe => Some(Kind::Pipe),
         FileType::Socket => Some(Kind::Socket),
-        FileType::CharacterDevice => Some(Kind::CharacterDevice),
+        FileType::CharDevice => Some(Kind::CharacterDevice),
         FileType::BlockDevice => Some(Kind::BlockDevice),
-        _ => None,
+        FileType::Directory | FileType::Symlink => None,
     }
 }
 

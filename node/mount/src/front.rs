@@ -9,10 +9,11 @@ use crate::locks::{Key, WHOLE_FILE, Wanted};
 use crate::serve::{GENERATION, New, Server};
 use crate::writes::{GATHERED_BYTES_MAX, How};
 use fuser::{
-    AccessFlags, BsdFileFlags, CopyFileRangeFlags, FileHandle, Filesystem, FopenFlags, INodeNo, InitFlags,
-    IoctlFlags, KernelConfig, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData,
-    ReplyDirectory, ReplyDirectoryPlus, ReplyEmpty, ReplyEntry, ReplyIoctl, ReplyLock, ReplyLseek, ReplyOpen,
-    ReplyStatfs, ReplyWrite, ReplyXattr, RequestId, TimeOrNow, WriteFlags,
+    AccessFlags, CopyFileRangeFlags, FallocateFlags, FileHandle, FileType, Filesystem, FopenFlags, INodeNo,
+    InitFlags, IoctlFlags, KernelConfig, LockOwner, LockType, Mode, OpenFlags, Owner, RenameFlags, ReplyAttr,
+    ReplyCopyFileRange, ReplyCreate, ReplyData, ReplyDirectory, ReplyDirectoryPlus, ReplyEmpty, ReplyEntry,
+    ReplyIoctl, ReplyLock, ReplyLseek, ReplyOpen, ReplyStatfs, ReplyWrite, ReplyXattr, RequestId,
+    SecurityContext, Whence, WriteFlags, XattrFlags,
 };
 use plait_base::Bytes;
 use plait_files::op::{Allocate, Change, Rename, SetAttr, SetXattr};
@@ -22,7 +23,6 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::SystemTime;
 
 /// Maximum number of the kernel's background requests, such as read-ahead. No process waits for them.
 const BACKGROUND_MAX: u16 = 64;
@@ -143,30 +143,20 @@ impl Filesystem for Front {
         &self,
         _: &fuser::Request,
         ino: INodeNo,
-        mode: Option<u32>,
-        uid: Option<u32>,
-        gid: Option<u32>,
-        size: Option<u64>,
-        accessed: Option<TimeOrNow>,
-        modified: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        changes: fuser::SetAttr,
         handle: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
         clears_set_id: bool,
         reply: ReplyAttr,
     ) {
         let ino = convert::ino(ino);
         let set = SetAttr {
-            mode: mode.map(convert::mode),
-            uid,
-            gid,
-            size,
+            mode: changes.mode.map(|mode| mode.bits()),
+            uid: changes.uid,
+            gid: changes.gid,
+            size: changes.size,
             keep_mode: !clears_set_id,
-            accessed: accessed.map(convert::time),
-            modified: modified.map(convert::time),
+            accessed: changes.atime.map(convert::time),
+            modified: changes.mtime.map(convert::time),
         };
         let server = self.0.clone();
         self.0.writes.settled(ino, move || {
@@ -196,13 +186,15 @@ impl Filesystem for Front {
         _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
+        kind: FileType,
+        mode: Mode,
+        umask: Mode,
         device: u32,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let Some(kind) = convert::made_kind(mode) else { return reply.error(fuser::Errno::EINVAL) };
+        let Some(kind) = convert::made_kind(kind) else { return reply.error(fuser::Errno::EINVAL) };
         let new = New { kind, mode, umask, device, target: Bytes::new(), owner };
         self.0.enter(new.named(parent, name), reply);
     }
@@ -212,9 +204,10 @@ impl Filesystem for Front {
         _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
+        mode: Mode,
+        umask: Mode,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let new = New { kind: Kind::Directory, mode, umask, device: 0, target: Bytes::new(), owner };
@@ -238,10 +231,12 @@ impl Filesystem for Front {
         name: &OsStr,
         target: &Path,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let target = bytes(target.as_os_str());
-        let new = New { kind: Kind::Link, mode: 0o777, umask: 0, device: 0, target, owner };
+        let (mode, umask) = (Mode::S_IRWXU | Mode::S_IRWXG | Mode::S_IRWXO, Mode::empty());
+        let new = New { kind: Kind::Link, mode, umask, device: 0, target, owner };
         self.0.enter(new.named(parent, name), reply);
     }
 
@@ -300,11 +295,12 @@ impl Filesystem for Front {
         _: &fuser::Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        umask: u32,
-        flags: i32,
+        mode: Mode,
+        umask: Mode,
+        OpenFlags(flags): OpenFlags,
         clears_set_id: bool,
         owner: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let change =
@@ -316,14 +312,15 @@ impl Filesystem for Front {
         &self,
         _: &fuser::Request,
         parent: INodeNo,
-        mode: u32,
-        umask: u32,
-        flags: i32,
+        mode: Mode,
+        umask: Mode,
+        OpenFlags(flags): OpenFlags,
         _: bool,
-        Owner { uid, gid }: Owner,
+        Owner { uid, gid, .. }: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
-        let (parent, mode, umask) = (convert::ino(parent), convert::mode(mode), convert::mode(umask));
+        let (parent, mode, umask) = (convert::ino(parent), mode.bits(), umask.bits());
         let change = Change::CreateUnnamed { parent, mode, umask, uid, gid };
         self.0.create_and_open(Creating { change, flags, keep_mode: true, tries: 0, reply });
     }
@@ -451,7 +448,7 @@ impl Filesystem for Front {
             asked.list(ino, offset, move |entries| {
                 for entry in try_or_reply!(reply, entries) {
                     let (name, attr) = (OsStr::from_bytes(&entry.name), convert::attr(&entry.attr));
-                    if reply.add(attr.ino, entry.cookie, name, &server.cache, &attr, GENERATION) {
+                    if reply.add(entry.cookie, name, &server.cache, &attr, GENERATION) {
                         break;
                     }
                     // The result can be ignored: if an open file has stale pages, the next attribute query detects them.
@@ -485,14 +482,15 @@ impl Filesystem for Front {
         ino: INodeNo,
         name: &OsStr,
         value: &[u8],
-        flags: i32,
+        flags: XattrFlags,
         _: u32,
+        _: bool,
         reply: ReplyEmpty,
     ) {
         let how = match flags {
-            0 => SetXattr::Any,
-            libc::XATTR_CREATE => SetXattr::Create,
-            libc::XATTR_REPLACE => SetXattr::Replace,
+            _ if flags.is_empty() => SetXattr::Any,
+            XattrFlags::XATTR_CREATE => SetXattr::Create,
+            XattrFlags::XATTR_REPLACE => SetXattr::Replace,
             _ => return reply.error(fuser::Errno::EINVAL),
         };
         let value = Bytes::copy_from_slice(value);
@@ -540,16 +538,15 @@ impl Filesystem for Front {
         owner: LockOwner,
         start: u64,
         end: u64,
-        typ: i32,
-        pid: u32,
+        typ: LockType,
         reply: ReplyLock,
     ) {
         let key = Key { ino: convert::ino(ino), flock: false, owner: owner.0 };
-        let query = Query::Blocker { ino: key.ino, lock: key.lock((start, end), typ == libc::F_WRLCK, pid) };
+        let query = Query::Blocker { ino: key.ino, lock: key.lock((start, end), typ == LockType::Write, 0) };
         self.0.query(query, move |answer| match try_or_reply!(reply, answer) {
-            Answer::Blocker(None) => reply.locked(0, 0, libc::F_UNLCK, 0),
+            Answer::Blocker(None) => reply.locked(0, 0, LockType::Unlock, 0),
             Answer::Blocker(Some(other)) => {
-                let typ = if other.exclusive { libc::F_WRLCK } else { libc::F_RDLCK };
+                let typ = if other.exclusive { LockType::Write } else { LockType::Read };
                 reply.locked(other.from, other.to, typ, other.pid);
             }
             other => unreachable!("a question for a lock is answered with {other:?}"),
@@ -564,15 +561,15 @@ impl Filesystem for Front {
         owner: LockOwner,
         start: u64,
         end: u64,
-        typ: i32,
+        typ: LockType,
         pid: u32,
         sleep: bool,
         reply: ReplyEmpty,
     ) {
         let key = Key { ino: convert::ino(ino), flock: false, owner: owner.0 };
-        let (ticket, range, exclusive) = (who.request_id().0, (start, end), typ == libc::F_WRLCK);
+        let (ticket, range, exclusive) = (who.request_id().0, (start, end), typ == LockType::Write);
         let wanted = Wanted { ticket, handle: handle.0, range, exclusive, pid, waits: sleep };
-        self.0.set_lock(key, range, (typ != libc::F_UNLCK).then_some(wanted), reply);
+        self.0.set_lock(key, range, (typ != LockType::Unlock).then_some(wanted), reply);
     }
 
     fn flock(
@@ -581,15 +578,15 @@ impl Filesystem for Front {
         ino: INodeNo,
         handle: FileHandle,
         owner: LockOwner,
-        typ: i32,
+        typ: LockType,
         pid: u32,
         sleep: bool,
         reply: ReplyEmpty,
     ) {
         let key = Key { ino: convert::ino(ino), flock: true, owner: owner.0 };
-        let (ticket, range, exclusive) = (who.request_id().0, WHOLE_FILE, typ == libc::F_WRLCK);
+        let (ticket, range, exclusive) = (who.request_id().0, WHOLE_FILE, typ == LockType::Write);
         let wanted = Wanted { ticket, handle: handle.0, range, exclusive, pid, waits: sleep };
-        self.0.set_lock(key, range, (typ != libc::F_UNLCK).then_some(wanted), reply);
+        self.0.set_lock(key, range, (typ != LockType::Unlock).then_some(wanted), reply);
     }
 
     fn fallocate(
@@ -599,15 +596,15 @@ impl Filesystem for Front {
         handle: FileHandle,
         at: u64,
         bytes: u64,
-        mode: i32,
+        mode: FallocateFlags,
         reply: ReplyEmpty,
     ) {
-        const KEEP: i32 = libc::FALLOC_FL_KEEP_SIZE;
-        const HOLE: i32 = libc::FALLOC_FL_PUNCH_HOLE | KEEP;
-        const ZERO: i32 = libc::FALLOC_FL_ZERO_RANGE;
-        const ZERO_KEEP: i32 = ZERO | KEEP;
+        const KEEP: FallocateFlags = FallocateFlags::FALLOC_FL_KEEP_SIZE;
+        const HOLE: FallocateFlags = FallocateFlags::FALLOC_FL_PUNCH_HOLE.union(KEEP);
+        const ZERO: FallocateFlags = FallocateFlags::FALLOC_FL_ZERO_RANGE;
+        const ZERO_KEEP: FallocateFlags = ZERO.union(KEEP);
         let how = match mode {
-            0 => Allocate::Grow,
+            _ if mode.is_empty() => Allocate::Grow,
             KEEP => Allocate::Keep,
             HOLE => Allocate::Hole,
             ZERO => Allocate::Zero,
@@ -625,21 +622,16 @@ impl Filesystem for Front {
         _: &fuser::Request,
         ino: INodeNo,
         _: FileHandle,
-        offset: i64,
-        whence: i32,
+        at: u64,
+        whence: Whence,
         reply: ReplyLseek,
     ) {
-        let hole = match whence {
-            libc::SEEK_HOLE => true,
-            libc::SEEK_DATA => false,
-            _ => return reply.error(fuser::Errno::EINVAL),
-        };
-        let Ok(at) = u64::try_from(offset) else { return reply.error(fuser::Errno::ENXIO) };
+        let hole = whence == Whence::Hole;
         let (server, ino) = (self.0.clone(), convert::ino(ino));
         self.0.writes.settled(ino, move || {
             server.query(Query::Seek { ino, at, hole }, move |answer| {
                 let found = offset_of(try_or_reply!(reply, answer));
-                reply.offset(found as i64);
+                reply.offset(found);
             });
         });
     }
@@ -655,10 +647,10 @@ impl Filesystem for Front {
         to_at: u64,
         bytes: u64,
         _: CopyFileRangeFlags,
-        reply: ReplyWrite,
+        reply: ReplyCopyFileRange,
     ) {
         let (server, from, to) = (self.0.clone(), convert::ino(from), convert::ino(to));
-        // The byte count in the reply has only 32 bits.
+        // Each entry of the log copies a bounded part, and the caller asks again for the rest.
         let bytes = bytes.min(u32::MAX.into());
         self.0.all_settled(vec![from, to], move || {
             server.change(
@@ -666,7 +658,7 @@ impl Filesystem for Front {
                 Some((to, handle)),
                 move |answer| {
                     let copied = offset_of(try_or_reply!(reply, answer));
-                    reply.written(copied as u32);
+                    reply.copied(copied);
                 },
             );
         });

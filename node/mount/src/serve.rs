@@ -101,8 +101,8 @@ pub(crate) fn attr_of(answer: Answer) -> Attr {
 /// The parameters that a process has requested for a new inode.
 pub(crate) struct New {
     pub kind: Kind,
-    pub mode: u32,
-    pub umask: u32,
+    pub mode: fuser::Mode,
+    pub umask: fuser::Mode,
     pub device: u32,
     pub target: Bytes,
     pub owner: fuser::Owner,
@@ -110,8 +110,8 @@ pub(crate) struct New {
 
 impl New {
     pub fn named(self, parent: INodeNo, name: &OsStr) -> Change {
-        let New { kind, mode, umask, device, target, owner: fuser::Owner { uid, gid } } = self;
-        let (mode, umask) = (convert::mode(mode), convert::mode(umask));
+        let New { kind, mode, umask, device, target, owner: fuser::Owner { uid, gid, .. } } = self;
+        let (mode, umask) = (mode.bits(), umask.bits());
         Change::Create {
             parent: convert::ino(parent),
             name: bytes(name),

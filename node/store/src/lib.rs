@@ -51,6 +51,7 @@ mod store;
 mod stored;
 pub mod table;
 pub mod txn;
+pub mod unicode;
 pub mod value;
 mod verdict;
 pub mod versions;

@@ -269,7 +269,7 @@ def greedy(number):
         kind = dice.choice(KINDS)
         try:
             outcomes[kind.__name__, str(outcome_of(kind, dice))] += 1
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 (each error fails the test later)
             failures.append(f"{kind.__name__}: {error!r:.300}")
 
 

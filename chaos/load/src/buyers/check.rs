@@ -106,8 +106,10 @@ async fn read<N: Network>(
     let directory = ask(Service::Files, &format!("exists {}", stock.invoices), patience).await?;
 
     let cells: Vec<u64> = numbers(&ask(Service::Sql, &stock.all, READ_MAX).await?).collect();
-    let mut stored =
-        Stored { rows: cells.chunks_exact(2).map(|row| (row[0], row[1])).collect(), ..Stored::default() };
+    let mut stored = Stored {
+        rows: cells.as_chunks::<2>().0.iter().map(|row| (row[0], row[1])).collect(),
+        ..Stored::default()
+    };
     if numbers(&directory).next().is_some() {
         stored.invoices =
             numbers(&ask(Service::Files, &format!("all {}", stock.invoices), READ_MAX).await?).collect();

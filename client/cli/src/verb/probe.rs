@@ -59,6 +59,7 @@ pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<()> {
             (ended, Own::table(&["database", "acknowledged", "unknown", "the counter shows", "lost"], rows))
         }
     };
-    trial::show(&ctx.say, "probe", &ended, own);
+    // Labs use probes to break guarantees, so the verdict does not set the exit code.
+    let _ = trial::show(&ctx.say, "probe", &ended, own);
     Ok(())
 }

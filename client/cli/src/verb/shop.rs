@@ -32,7 +32,7 @@ pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
     let (control, mut visits) = (ctx.control(), plait_site::visitors::Visits::default());
     let (mut ended, services) = tokio::select! {
     ended = shop::shop(&control, args.span, args.rate) => ended?,
-    never = visits.send(&control) => match never {},
+    never = visits.send(&control) => never,
     };
 
     let rows = services.iter().map(|it| {

@@ -257,7 +257,7 @@ impl Tap<'_> {
         Connection::delivered(failure)
     }
 
-    async fn serve(&mut self, tls: Option<TlsAcceptor>) -> Step<std::convert::Infallible> {
+    async fn serve(&mut self, tls: Option<TlsAcceptor>) -> Step<!> {
         if let Some(acceptor) = &tls {
             self.link.secure(acceptor).await?;
         }

@@ -363,11 +363,7 @@ impl Tap<'_> {
         Connection::delivered(failure)
     }
 
-    async fn serve(
-        &mut self,
-        terms: Option<Terms>,
-        tls: Option<TlsAcceptor>,
-    ) -> Step<std::convert::Infallible> {
+    async fn serve(&mut self, terms: Option<Terms>, tls: Option<TlsAcceptor>) -> Step<!> {
         let terms = match terms {
             Some(terms) => terms,
             None => self.log_in(tls).await?,

@@ -42,7 +42,7 @@ export function showLoad(job) {
     fill(box, el("h2", {}, "A load is under way"), el("progress", { value: step?.figures?.done ?? null, "aria-label": "Progress of the load" }),
       el("p", { class: "soft" }, step?.text ?? "starting"));
   } else if (result?.services || result?.steps) {
-    const verdict = /** @type {keyof VERDICTS} */ (result.verdict);
+    const verdict = /** @type {keyof typeof VERDICTS} */ (result.verdict);
     fill(box,
       el("div", { role: "status" }, el("h2", { id: "verdict", class: verdict === "valid" ? "good" : "bad" }, VERDICTS[verdict])),
       el("p", {}, `${(result.sentence ?? "").replace(/^./, (first) => first.toUpperCase())}.`),

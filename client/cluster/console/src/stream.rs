@@ -6,7 +6,6 @@ use crate::history::Frame;
 use crate::watch::Watch;
 use axum::response::sse::Event;
 use serde_json::json;
-use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -59,7 +58,7 @@ impl Sent {
 }
 
 /// Opens a stream for a page that has the events up to `cursor`, and the points of its charts up to the time `after`.
-pub fn open(watch: Arc<Watch>, cursor: Cursor, after: u64) -> ReceiverStream<Result<Event, Infallible>> {
+pub fn open(watch: Arc<Watch>, cursor: Cursor, after: u64) -> ReceiverStream<Result<Event, !>> {
     let (to, stream) = mpsc::channel(4);
     let mut frames = watch.viewer();
     tokio::spawn(async move {

@@ -193,7 +193,7 @@ impl Session {
             Ok(answer) => answer.map_err(|error| refusal(error, commit, |why| Error::Unknown { why })),
             Err(_) => Err(Error::Unknown { why: "the server did not answer before the deadline".to_owned() }),
         };
-        self.connection = Some(connection).filter(|_| !matches!(answer, Err(Error::Unknown { .. })));
+        self.connection = (!matches!(answer, Err(Error::Unknown { .. }))).then_some(connection);
         answer
     }
 }

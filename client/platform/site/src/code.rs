@@ -6,6 +6,7 @@
 use crate::description::{Application, Kind, Source};
 use crate::layout::Layout;
 use crate::{links, preset};
+use digest_io::IoWrapper;
 use plait_control::context::Step;
 use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
@@ -243,12 +244,12 @@ impl Listing {
             .filter(|(path, _)| is_release && shared.iter().any(|(dir, _)| path.starts_with(dir)))
         {
             if let Entry::File { from, changed_ns, .. } = entry {
-                let mut digest = Sha256::new();
+                let mut digest = IoWrapper(Sha256::new());
                 fs::File::open(&*from)
                     .and_then(|mut file| io::copy(&mut file, &mut digest))
                     .map_err(|e| unreadable(from, &e))?;
                 *changed_ns =
-                    digest.finalize().iter().take(15).fold(0, |sum, byte| sum << 8 | i128::from(*byte));
+                    digest.0.finalize().iter().take(15).fold(0, |sum, byte| sum << 8 | i128::from(*byte));
             }
         }
         let listing = Listing {

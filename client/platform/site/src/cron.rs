@@ -5,6 +5,7 @@
 //! A node that wakes from a freeze may go on with a job for a moment, until it has seen that its lease is over.
 
 use crate::layout::{Host, Layout, port};
+use croner::parser::CronParser;
 use plait_control::fail::{Fail, Res};
 use plait_control::http::Request;
 use plait_control::ports::local;
@@ -52,6 +53,28 @@ pub struct Job {
     command: String,
 }
 
+/// Rewrites the loose forms that crontabs may have, and that croner refuses or reads in another way.
+fn strict_field(field: &str, is_weekday: bool) -> String {
+    let field = field.replace('?', "*").replace('+', "");
+    let entries = field.split(',').filter(|entry| !entry.is_empty());
+    let entries = entries.map(|entry| match entry.split_once('/') {
+        // A step from one weekday goes on to 7, which is Sunday.
+        Some((first, step)) if is_weekday && !first.is_empty() && !first.contains(['*', '-']) => {
+            format!("{first}-7/{step}")
+        }
+        _ => entry.to_owned(),
+    });
+    entries.collect::<Vec<_>>().join(",")
+}
+
+fn parse_times(fields: &[&str]) -> Result<croner::Cron, croner::CronError> {
+    let fields: Vec<String> =
+        fields.iter().enumerate().map(|(at, field)| strict_field(field, at == 4)).collect();
+    // This allows a step from one number, as in `5/15`.
+    let parser = CronParser::builder().sloppy_ranges(true).build();
+    parser.parse(&fields.join(" "))
+}
+
 impl FromStr for Job {
     type Err = Fail;
 
@@ -79,9 +102,7 @@ impl FromStr for Job {
                 Ok(seconds @ 1..) => Schedule::Every(seconds),
                 _ => return Err(wrong(format!("'{span}' is no time of a second or more"))),
             },
-            _ => Schedule::Times(
-                croner::Cron::new(&fields.join(" ")).parse().map_err(|e| wrong(e.to_string()))?.into(),
-            ),
+            _ => Schedule::Times(parse_times(&fields).map_err(|e| wrong(e.to_string()))?.into()),
         };
         Ok(Job { line: line.to_owned(), schedule, command: command.to_owned() })
     }
@@ -276,6 +297,24 @@ mod tests {
             ["", "* * * * *", "61 * * * * x", "* * * php a.php b", "@every 1ms x", "@often x", "@hourly a\nb"]
         {
             assert!(read(line).is_err(), "{line}");
+        }
+    }
+
+    #[test]
+    fn loose_times_are_due_when_their_strict_forms_are() {
+        let due_times = |times: &str| {
+            let job: Job = format!("{times} x").parse().unwrap();
+            std::iter::successors(job.next(0), |&now| job.next(now)).take(50).collect::<Vec<_>>()
+        };
+        for (loose, strict) in [
+            ("5/15 /6 * * *", "5,20,35,50 0,6,12,18 * * *"),
+            ("? ?/12 ? ? ?", "* 0,12 * * *"),
+            ("+5 0 9 * +5", "5 0 9 * 5"),
+            ("1, ,2 3,,4 * *", "1 2 3,4 * *"),
+            ("0 0 * * 5/2", "0 0 * * 0,5"),
+            ("0 0 * * mon/3", "0 0 * * 0,1,4"),
+        ] {
+            assert_eq!(due_times(loose), due_times(strict), "{loose}");
         }
     }
 }

@@ -18,6 +18,8 @@ use crate::description::{Mistake, Service};
 use crate::layout::{DOMAIN, Host, Layout, PAIR, USER, port};
 use crate::machine::{Machine, WebNode};
 use crate::tools::Tools;
+use minijinja::syntax::SyntaxConfig;
+use minijinja::value::Serde;
 use minijinja::{Environment, UndefinedBehavior};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
@@ -313,14 +315,14 @@ impl Planner<'_> {
         }
         let mut templates = Environment::new();
         templates.set_undefined_behavior(UndefinedBehavior::Strict);
-        templates.set_trim_blocks(true);
-        templates.set_keep_trailing_newline(true);
+        let syntax = SyntaxConfig::builder().trim_blocks(true).keep_trailing_newline(true).build();
+        templates.set_syntax(syntax.expect("it has the default delimiters"));
         let common = templates.add_template("haproxy", include_str!("../templates/haproxy.cfg"));
         common
             .and_then(|()| templates.add_template("fastcgi", include_str!("../templates/fastcgi.conf")))
             .and_then(|()| templates.add_template("types", include_str!("../templates/types.conf")))
             .and_then(|()| templates.add_template("locations", include_str!("../templates/locations.conf")))
-            .and_then(|()| templates.render_str(template, facts))
+            .and_then(|()| templates.render_str(template, Serde(facts)))
             .expect("the templates are part of the program")
     }
 }

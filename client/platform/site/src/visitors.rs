@@ -5,7 +5,6 @@ use plait_control::context::Context;
 use plait_control::events::now_us;
 use plait_control::http::Request;
 use plait_control::supervise::plan;
-use std::convert::Infallible;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::MissedTickBehavior;
@@ -27,7 +26,7 @@ pub struct Visits {
 
 impl Visits {
     /// Asks for the home page ten times a second, for ever. Does nothing while the cluster has no site.
-    pub async fn send(&mut self, ctx: &Context) -> Infallible {
+    pub async fn send(&mut self, ctx: &Context) -> ! {
         let (mut due, mut under_way) = (tokio::time::interval(VISIT_EVERY), JoinSet::new());
         due.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let mut front = None;

@@ -10,7 +10,6 @@ use plait_world::run::Verdict;
 use plait_world::zoo;
 use serde_json::json;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Mutex;
@@ -97,7 +96,7 @@ fn shrink(draft: &Draft, kind: &str, runs: u64) -> Option<Failure> {
     let Ok(_) = ddmin(&draft.parts(), |parts| {
         progress.now(format_args!("shrinking {}", draft.name()));
         let Some(failure) = check(&draft.with_only(parts), runs).failure.filter(|it| it.kind == kind) else {
-            return Ok::<bool, Infallible>(false);
+            return Ok::<bool, !>(false);
         };
         smallest = Some(failure);
         Ok(true)

@@ -263,8 +263,8 @@ impl Choice<'_> {
                 Failure::SWEPT.into_iter().filter(|it| self.is_own(at) && self.is_possible(*it, at))
             {
                 let case = Case { branch, ..request.case(failure) };
-                let released = Some(Case { key: request.text_key, nth, ..case })
-                    .filter(|_| self.options.workers.is_empty());
+                let released =
+                    self.options.workers.is_empty().then_some(Case { key: request.text_key, nth, ..case });
                 let named = released.into_iter().chain([case]).find(|case| self.options.cases.contains(case));
 
                 let fate = self.first_fate(case, at, named.is_some(), is_long);

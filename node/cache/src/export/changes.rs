@@ -31,7 +31,7 @@ pub struct Changes {
 impl Changes {
     pub fn note(&mut self, place: u8, key: &[u8]) {
         if let Some(running) = &mut self.running {
-            running.keys.insert((place, Key::from_slice(key)));
+            running.keys.insert((place, Key::from(key)));
             if running.keys.len() > self.keys_max {
                 self.forget();
             }

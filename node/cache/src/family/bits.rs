@@ -156,7 +156,7 @@ fn position(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let bits = bit_range(start.max(first), end.unwrap_or(-1).max(first), unit, bytes);
     let found = find_bit(bytes, bits.clone(), is_on);
     // If the range has no end, the string is treated as padded with zeros.
-    let behind = Some(bits.end).filter(|_| !is_on && end.is_none() && !bits.is_empty());
+    let behind = (!is_on && end.is_none() && !bits.is_empty()).then_some(bits.end);
     out.int(found.or(behind).map_or(-1, |at| at as i64));
     Ok(())
 }
@@ -172,8 +172,8 @@ fn find_bit(bytes: &[u8], bits: Range<usize>, is_on: bool) -> Option<usize> {
     let (mut at, mut byte) = (first, wanted(bytes[first]) & 0xff >> (bits.start % 8));
     if byte == 0 {
         let rest = &bytes[first + 1..bits.end.div_ceil(8)];
-        let has_none = |part: &&[u8]| part.iter().fold(0, |seen, byte| seen | wanted(*byte)) == 0;
-        let skipped = rest.chunks_exact(STEP).take_while(has_none).count() * STEP;
+        let has_none = |part: &&[u8; STEP]| part.iter().fold(0, |seen, byte| seen | wanted(*byte)) == 0;
+        let skipped = rest.as_chunks().0.iter().take_while(has_none).count() * STEP;
         let next = skipped + rest[skipped..].iter().position(|byte| wanted(*byte) != 0)?;
         (at, byte) = (first + 1 + next, wanted(rest[next]));
     }

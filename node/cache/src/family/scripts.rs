@@ -103,7 +103,7 @@ fn run(
 
 /// Converts a SHA1 sum to lower case; `None` if the text has the wrong length.
 fn sha(text: &[u8]) -> Option<String> {
-    Some(String::from_utf8_lossy(text).to_ascii_lowercase()).filter(|_| text.len() == 40)
+    (text.len() == 40).then(|| String::from_utf8_lossy(text).to_ascii_lowercase())
 }
 
 /// Returns the declared flags of a known script, and compiles the script if necessary.

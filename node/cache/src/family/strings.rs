@@ -193,7 +193,7 @@ impl<'a> Options<'a> {
 /// Sets a string and sends the notifications. The key expires at `expiry`, or at `kept` if `expiry` is
 /// `None`. Both are in ms since 1970; a `kept` of 0 means no expiry.
 fn put(cx: &mut Cx, key: &[u8], value: &[u8], expiry: Option<u64>, kept: u64) {
-    cx.put(key, Value::Bytes(ByteString::from_slice(value)), expiry.unwrap_or(kept));
+    cx.put(key, Value::Bytes(ByteString::from(value)), expiry.unwrap_or(kept));
     cx.notify('$', "set", key);
     if expiry.is_some() {
         cx.notify('g', "expire", key);
@@ -297,7 +297,7 @@ fn append(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     let (key, tail) = (&args[1], &args[2]);
     let at = cx.bytes(key)?.map_or(0, <[u8]>::len);
     check_length(cx, at, tail.len())?;
-    cx.change(key, Change::Bytes { at, remove: 0, insert: ByteString::from_slice(tail) });
+    cx.change(key, Change::Bytes { at, remove: 0, insert: ByteString::from(tail) });
     cx.notify('$', "append", key);
     out.int((at + tail.len()) as i64);
     Ok(())
@@ -315,7 +315,7 @@ fn set_range(cx: &mut Cx, args: Args, out: &mut Reply) -> Done {
     if !part.is_empty() {
         check_length(cx, at, part.len())?;
         let remove = length.saturating_sub(at).min(part.len());
-        cx.change(key, Change::Bytes { at, remove, insert: ByteString::from_slice(part) });
+        cx.change(key, Change::Bytes { at, remove, insert: ByteString::from(part) });
         cx.notify('$', "setrange", key);
         length = length.max(at + part.len());
     }
@@ -364,7 +364,7 @@ fn add(cx: &mut Cx, key: &[u8], number: i64, out: &mut Reply) -> Done {
         None => (0, 0),
     };
     let sum = old.checked_add(number).ok_or(Fail::new("ERR increment or decrement would overflow"))?;
-    let insert = ByteString::from_slice(itoa::Buffer::new().format(sum).as_bytes());
+    let insert = ByteString::from(itoa::Buffer::new().format(sum).as_bytes());
     cx.change(key, Change::Bytes { at: 0, remove, insert });
     cx.notify('$', "incrby", key);
     out.int(sum);

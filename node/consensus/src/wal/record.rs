@@ -328,8 +328,8 @@ impl Header {
     pub(super) fn all(seed: Seed, file: &[u8], from: usize) -> impl Iterator<Item = (usize, Header)> + '_ {
         let from = from.next_multiple_of(ALIGN).min(file.len());
         let magic = MAGIC.to_le_bytes();
-        let places =
-            file[from..].chunks_exact(ALIGN).enumerate().filter(move |(_, word)| word.starts_with(&magic));
+        let (words, _) = file[from..].as_chunks::<ALIGN>();
+        let places = words.iter().enumerate().filter(move |(_, word)| word.starts_with(&magic));
         places.filter_map(move |(i, _)| {
             let at = from + i * ALIGN;
             Some((at, Header::read(seed, file, at).ok()?))

@@ -187,7 +187,8 @@ impl Setting for ClusterId {
     fn read(text: &str) -> Option<ClusterId> {
         let digits: Vec<u32> =
             text.chars().filter(|c| *c != '-').map(|c| c.to_digit(16)).collect::<Option<_>>()?;
-        let bytes: Vec<u8> = digits.chunks_exact(2).map(|pair| (pair[0] << 4 | pair[1]) as u8).collect();
+        let bytes: Vec<u8> =
+            digits.as_chunks::<2>().0.iter().map(|pair| (pair[0] << 4 | pair[1]) as u8).collect();
         (digits.len() == 32).then(|| ClusterId(bytes.try_into().expect("32 digits are 16 bytes")))
     }
 }

@@ -6,7 +6,7 @@ use crate::bind::tree::{Aggregate, From, Window};
 use crate::bind::{Binder, depth_of, refuse};
 use crate::expr::{ColumnId, Expr, Type};
 use crate::show::information_schema;
-use plait_store::{ColumnHead, Error, TableInfo, Value};
+use plait_store::{ColumnHead, Error, TableInfo, Value, unicode};
 use sqlparser::ast::{self, Ident};
 use sqlparser::tokenizer::Span;
 use std::rc::Rc;
@@ -106,7 +106,7 @@ impl Offer {
 
 /// Returns whether two names of columns are the same. Case does not matter.
 pub fn same_name(a: &str, b: &str) -> bool {
-    a.eq_ignore_ascii_case(b) || (!a.is_ascii() && a.to_lowercase() == b.to_lowercase())
+    a.eq_ignore_ascii_case(b) || (!a.is_ascii() && unicode::lowercase(a) == unicode::lowercase(b))
 }
 
 impl Names {

@@ -66,7 +66,7 @@ impl Shape {
         }
         by.sort_by_key(|(column, ..)| *column);
         let once = by.windows(2).all(|pair| pair[0].0 != pair[1].0);
-        Some(Shape { key: key.collect::<Option<_>>()?, by }).filter(|_| once)
+        once.then_some(Shape { key: key.collect::<Option<_>>()?, by })
     }
 
     /// The operation; `None` unless all values are integers.

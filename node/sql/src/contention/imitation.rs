@@ -84,7 +84,7 @@ pub(super) fn wait_point(
     let entry = requests.iter().position(is_awaited).and_then(|at| {
         let entry = &requests[at.checked_sub(1)?];
         let is_index = entry.space.0 == space.0 && entry.space.1.is_some() && space.1.is_none();
-        Some((entry.space, key_of(entry)?)).filter(|_| is_index)
+        is_index.then_some((entry.space, key_of(entry)?))
     });
 
     let (space, key) = entry.unwrap_or((space, key.to_vec()));

@@ -17,7 +17,7 @@ use crate::session::vars::Vars;
 use plait_base::Wall;
 use plait_base::codec::{Reader, Writer};
 use plait_store::objects::{Edit, Kind, Name};
-use plait_store::{Collation, Column, Error, Op, Store, Txn};
+use plait_store::{Collation, Column, Error, Op, Store, Txn, unicode};
 
 #[derive(Debug, Clone)]
 pub struct Routine {
@@ -58,7 +58,7 @@ pub fn word(function: bool) -> &'static str {
 
 fn object(vars: &Vars, database: &str, name: &str, function: bool) -> Name {
     let database = if database == vars.home { "" } else { database };
-    Name { kind: kind(function), database: database.into(), name: name.to_lowercase() }
+    Name { kind: kind(function), database: database.into(), name: unicode::lowercase(name) }
 }
 
 /// Looks up a routine in the newest catalogue.

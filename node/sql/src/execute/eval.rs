@@ -346,7 +346,7 @@ fn case<'a, S: Surroundings>(
 ) -> Evaluated<'a> {
     let operand = compared.map(|_| args[0].eval(row, s)).transpose()?;
     let (other, arms) = args[usize::from(operand.is_some())..].split_last().expect("a CASE has an ELSE");
-    for arm in arms.chunks_exact(2) {
+    for arm in arms.as_chunks::<2>().0 {
         let fits = match operand.as_ref().zip(compared) {
             Some((operand, collation)) => {
                 let when = arm[0].eval(row, s)?;

@@ -83,7 +83,7 @@ fn hex<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 fn to_hex(bytes: &[u8]) -> String {
     const DIGITS: &[u8; 16] = b"0123456789ABCDEF";
     let mut out = vec![0; 2 * bytes.len()];
-    for (pair, byte) in out.chunks_exact_mut(2).zip(bytes) {
+    for (pair, byte) in out.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
         pair[0] = DIGITS[usize::from(byte >> 4)];
         pair[1] = DIGITS[usize::from(byte & 15)];
     }
@@ -100,7 +100,7 @@ pub fn from_hex(digits: &str) -> Option<Vec<u8>> {
     for byte in first {
         out.push(digit(*byte)?);
     }
-    for pair in pairs.chunks_exact(2) {
+    for pair in pairs.as_chunks::<2>().0 {
         out.push(digit(pair[0])? << 4 | digit(pair[1])?);
     }
     Some(out)

@@ -5,7 +5,7 @@ use super::{
     ANY, Arg, Binary, Cx, Evaluate, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Takes, Yields, chars,
     like, or_null, row,
 };
-use plait_store::{Collation, ColumnType, Datum, Error};
+use plait_store::{Collation, ColumnType, Datum, Error, unicode};
 
 pub static FUNCTIONS: &[Function] = &[
     row("ASCII", 1, 1, INT, |a, c| {
@@ -99,14 +99,12 @@ fn text<'a>(args: &[Datum], of: impl FnOnce(&str) -> Datum<'a>) -> Datum<'a> {
 
 /// As in MySQL, each character is mapped to one character, so `ß` has no upper case.
 fn upper<'a>(text: &str) -> Datum<'a> {
-    let one = |c: char| {
-        Some(c.to_uppercase()).filter(|upper| upper.len() == 1).and_then(Iterator::last).unwrap_or(c)
-    };
+    let one = unicode::upper;
     Datum::text(if text.is_ascii() { text.to_ascii_uppercase() } else { text.chars().map(one).collect() })
 }
 
 fn lower<'a>(text: &str) -> Datum<'a> {
-    let one = |c: char| c.to_lowercase().next().unwrap_or(c);
+    let one = unicode::lower;
     Datum::text(if text.is_ascii() { text.to_ascii_lowercase() } else { text.chars().map(one).collect() })
 }
 
@@ -339,7 +337,7 @@ fn soundex<'a>(text: &str) -> Datum<'a> {
         true => char::from(b"01230120022455012623010202"[c as usize - 'A' as usize]),
         false => '0',
     };
-    let mut letters = text.chars().filter(|c| c.is_alphabetic()).map(|c| c.to_ascii_uppercase());
+    let mut letters = text.chars().filter(|c| unicode::is_alphabetic(*c)).map(|c| c.to_ascii_uppercase());
     let Some(first) = letters.next() else { return Datum::text("") };
     let (mut out, mut last) = (String::from(first), code(first));
     for digit in letters.map(code).filter(|digit| *digit != '0') {

@@ -11,7 +11,6 @@ use crate::plan::graph::Condition;
 use crate::plan::spans::{Span, spans};
 use plait_store::row;
 use std::collections::BTreeMap;
-use std::convert::Infallible;
 use std::sync::Arc;
 
 /// Finding the start of a span.
@@ -151,7 +150,7 @@ impl Planner<'_, '_> {
         let (all, checks, store) = (self.rows_of(table), self.env.checks(false), self.env.store_of(table));
         // Beyond an eighth of the table, a sample is exact enough.
         let most = (all / 8.0).clamp(256.0, COUNTED_MAX);
-        let evaluate = &mut |operand| Ok::<_, Infallible>(Expr::pure(operand, &self.sample, &checks).ok());
+        let evaluate = &mut |operand| Ok::<_, !>(Expr::pure(operand, &self.sample, &checks).ok());
         let Ok(spans) = spans(path, &table.info, firsts.unwrap_or_default(), evaluate);
         let seeks = if path.any.is_empty() && !path.skips { path.seeks() } else { spans.len().max(1) };
         // One text can have many spans, of which few have rows. So none of them may stand for the others.

@@ -141,8 +141,8 @@ fn a_head_or_row_that_was_touched_is_refused() {
         bad[at] ^= 1;
         assert!(import(&bad, &|_, row| row.to_vec()).is_err(), "byte {at} of the head");
     }
-    for row in 0..chunk.rows.len() {
-        for at in 0..chunk.rows[row].1.as_ref().map_or(0, Bytes::len) {
+    for (row, (_, stored)) in chunk.rows.iter().enumerate() {
+        for at in 0..stored.as_ref().map_or(0, Bytes::len) {
             let spoil = |n: usize, value: &[u8]| {
                 let mut value = value.to_vec();
                 if n == row {

@@ -7,6 +7,7 @@
 //! and a test compares a digest of all weights.
 
 use super::charset::latin1_byte;
+use crate::unicode::{is_alphabetic, lower, upper};
 use icu_collator::CollatorBorrowed;
 use icu_collator::options::{CollatorOptions, Strength};
 use icu_normalizer::DecomposingNormalizerBorrowed;
@@ -22,7 +23,7 @@ pub static UCA_400: Weights = Weights::new(uca_400, false).uneven();
 
 pub static GENERAL_500: Weights =
     Weights::new(|c, out| push_char(if c == 'ß' { c } else { general(c) }, out), true);
-pub static LOWER: Weights = Weights::new(|c, out| push_char(c.to_lowercase().next().unwrap_or(c), out), true);
+pub static LOWER: Weights = Weights::new(|c, out| push_char(lower(c), out), true);
 pub static GERMAN1: Weights = Weights::new(|c, out| push_char(german1(c), out), true);
 pub static GERMAN2: Weights = Weights::new(german2, true).uneven();
 pub static DANISH: Weights = Weights::new(|c, out| push_char(danish(c), out), true);
@@ -184,12 +185,6 @@ fn decomposed(c: char) -> impl Iterator<Item = char> {
     DecomposingNormalizerBorrowed::new_nfd().normalize_iter(std::iter::once(c))
 }
 
-/// The upper case of a character, if that is one character.
-fn upper(c: char) -> char {
-    let mut upper = c.to_uppercase();
-    if upper.len() == 1 { upper.next().unwrap_or(c) } else { c }
-}
-
 /// Characters that `general_ci` does not fold, although today's Unicode would. That collation follows Unicode 3.0.
 #[rustfmt::skip]
 const UNFOLDED: &[RangeInclusive<u32>] = &[
@@ -213,7 +208,7 @@ fn general(c: char) -> char {
         '\u{1f70}'..='\u{1f7d}' if code % 2 == 1 => upper(c),
         '\u{1fbb}' | '\u{1fc9}' | '\u{1fcb}' | '\u{1fd3}' | '\u{1fdb}' | '\u{1fe3}' | '\u{1feb}'
         | '\u{1ff9}' | '\u{1ffb}' => c,
-        _ if c.is_alphabetic() && decomposed(c).count() > 1 => upper(decomposed(c).next().unwrap_or(c)),
+        _ if is_alphabetic(c) && decomposed(c).count() > 1 => upper(decomposed(c).next().unwrap_or(c)),
         _ => upper(c),
     }
 }

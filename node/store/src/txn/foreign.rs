@@ -178,7 +178,7 @@ impl Txn {
             self.queued.lock(info.id, key, LockMode::Parent);
         }
 
-        let purpose = Some(LockPurpose::Foreign).filter(|_| !zoo::on(Bug::ParentNotCertified));
+        let purpose = (!zoo::on(Bug::ParentNotCertified)).then_some(LockPurpose::Foreign);
         self.locking_for(purpose, |txn| txn.lock(space, key, LockMode::Parent));
         if !self.lists_locks {
             self.certify_since(

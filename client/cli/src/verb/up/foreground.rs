@@ -9,12 +9,11 @@ use plait_control::ops::up;
 use plait_control::ports::{self, Block};
 use plait_control::process::Process;
 use plait_proto::doors::{CACHE_FRONT, SQL_FRONT};
-use std::convert::Infallible;
 
 /// Tells what happens to the cluster, because a failed CI job keeps only this output.
-async fn keep_log(ctx: &Ctx, block: Block, mut news: News) -> Infallible {
+async fn keep_log(ctx: &Ctx, block: Block, mut news: News) -> ! {
     if ctx.say.json {
-        return std::future::pending().await;
+        std::future::pending::<()>().await;
     }
 
     // Testcontainers waits until the log has these words twice.
@@ -50,7 +49,7 @@ pub(super) async fn in_foreground(ctx: &Ctx, options: &up::Options, client_user:
         let until_down = async {
             tokio::select! {
                 down = owner::await_down(&ctx.place) => down,
-                never = keep_log(ctx, block, news) => match never {},
+                never = keep_log(ctx, block, news) => never,
             }
         };
         match control.unless_cancelled(until_down).await {

@@ -34,7 +34,7 @@ const ACCUMULATING: &str = "APPEND BITFIELD DECR DECRBY HINCRBY HINCRBYFLOAT INC
 const WITH_TWO_KEYS: &str = "BLMOVE BRPOPLPUSH COPY LMOVE RENAME RENAMENX RPOPLPUSH SMOVE";
 
 pub(crate) fn script_hash(text: &[u8]) -> String {
-    format!("{:x}", Sha1::digest(text))
+    Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// The keys that a write changes.

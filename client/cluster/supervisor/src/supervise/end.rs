@@ -92,7 +92,7 @@ pub fn forget_memory_kills() {
 /// True if the kernel has killed a process for want of memory, and no other end was put down to that.
 fn take_memory_kill() -> bool {
     let next = |seen| (seen < memory_kills()).then(|| seen + 1);
-    MEMORY_KILLS_SEEN.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
+    MEMORY_KILLS_SEEN.try_update(Ordering::Relaxed, Ordering::Relaxed, next).is_ok()
 }
 
 /// Returns the count of consecutive restarts: 0 if the process ran long enough since `began`, otherwise

@@ -12,7 +12,6 @@ use crate::{home, ports, tail};
 use plait_proto::tunnel::{self, PAST_BYTES_MAX};
 use plait_proto::{doors, local};
 use std::collections::HashSet;
-use std::convert::Infallible;
 use std::fs::File;
 use std::io::{self, Write};
 use std::rc::Rc;
@@ -104,7 +103,7 @@ impl StandIn {
     }
 
     /// Appends the node's events to the local copy, until the connection fails.
-    async fn copy_events(&self) -> io::Result<Infallible> {
+    async fn copy_events(&self) -> io::Result<!> {
         let mut stream = BufReader::new(self.machines.open(self.slot, tunnel::EVENTS).await?);
         let path = self.supervisor.read().place.node(self.slot).join("events.ndjson");
         let older = path.with_extension("ndjson.1");

@@ -63,6 +63,20 @@ fn a_file_reads_the_same_however_it_was_saved() {
 }
 
 #[test]
+fn loose_yaml_is_read() {
+    let texts: [(&[u8], &str); 4] = [
+        (b"# \x93shop\x94\nvariables: { env: { V: a } }", "a"),
+        (b"variables: { env: { V: '\x1b[1m' } }", "\x1b[1m"),
+        (b"variables: { env: { V: >=8.1 } }", ">=8.1"),
+        (b"list:\n- 'a\nb'\nvariables: { env: { V: a } }", "a"),
+    ];
+    for (text, value) in texts {
+        let files = project(&[(APP, &[BEGIN.as_bytes(), text].concat())]).expect("it is sound");
+        assert_eq!(files.variables["V"], value);
+    }
+}
+
+#[test]
 fn anchors_merges_and_includes_are_expanded() {
     let text = format!(
         "{BEGIN}crons:\n  a: &job {{ spec: '5 * * * *', cmd: one }}\n  b: {{ <<: *job, cmd: \"two\\nthree\" }}\n\

@@ -42,14 +42,13 @@ pub fn ddmin<T: Clone, E>(items: &[T], mut test: impl FnMut(&[T]) -> Result<bool
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::convert::Infallible;
 
     fn shrunk(n: u32, needed: &[u32]) -> (Vec<u32>, u32) {
         let items: Vec<u32> = (0..n).collect();
         let mut tests = 0;
         let left = ddmin(&items, |part| {
             tests += 1;
-            Ok::<_, Infallible>(needed.iter().all(|n| part.contains(n)))
+            Ok::<_, !>(needed.iter().all(|n| part.contains(n)))
         });
         (left.expect("nothing fails here"), tests)
     }

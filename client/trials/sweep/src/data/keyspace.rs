@@ -81,7 +81,9 @@ impl Key {
                     (
                         string(&entry[0]),
                         fields
-                            .chunks_exact(2)
+                            .as_chunks::<2>()
+                            .0
+                            .iter()
                             .map(|it| cell(&format!("field {}", string(&it[0])), &it[1]))
                             .collect(),
                     )

@@ -109,7 +109,7 @@ impl<'a> Sketch<'a> {
     /// The cached estimate; `None` if an addition has made it stale.
     pub fn last_estimate(self) -> Option<u64> {
         let (estimate, _) = self.bytes[ESTIMATE_AT..].split_first_chunk()?;
-        Some(u64::from_le_bytes(*estimate)).filter(|_| self.bytes[STALE_AT] & STALE == 0)
+        (self.bytes[STALE_AT] & STALE == 0).then_some(u64::from_le_bytes(*estimate))
     }
 
     /// The runs of the sparse encoding, each as a register value and a run length.
@@ -189,7 +189,7 @@ impl<'a> Sketch<'a> {
             runs.push(value, end - at);
             at = end;
         }
-        if at == REGISTERS { Ok(Some(runs).filter(|_| has_changed)) } else { Err(CORRUPTED) }
+        if at == REGISTERS { Ok(has_changed.then_some(runs)) } else { Err(CORRUPTED) }
     }
 
     /// Returns a copy of this sketch with the given registers. The copy is sparse if it fits into `sparse_max`

@@ -116,7 +116,7 @@ impl Member {
         rows.dedup();
 
         let Some(claim) = self.txns.get_mut(&session) else {
-            return Some(rows).filter(|_| !rare::forced(Site::RowQueueSkipped));
+            return (!rare::forced(Site::RowQueueSkipped)).then_some(rows);
         };
         rows.retain(|(table, key, mode)| !claim.has(*table, key, *mode));
         if rows.is_empty()

@@ -4,7 +4,7 @@ use super::weeks::{FIRST_WEEKDAY, MONDAY_FIRST, WEEK_YEAR, week, weekday};
 use super::{Date, clock, day_number, from_unix, full_year, of_days, partial};
 use crate::function::{Arg, Cx, Evaluated, Function, TEXT_BYTES_MAX, Yields, chars, or_null, row, truncated};
 use plait_store::value::days::days;
-use plait_store::{ColumnType, Datum, Error, Moment, Time};
+use plait_store::{ColumnType, Datum, Error, Moment, Time, unicode};
 use std::fmt::Write as _;
 
 pub static FUNCTIONS: &[Function] = &[
@@ -221,7 +221,7 @@ impl Parser<'_> {
             'w' => self.weekday = Some((self.number(1).filter(|n| *n < 7)? + 6) % 7),
             'U' | 'u' | 'V' | 'v' => self.week = Some((self.number(2).filter(|n| *n < 54)?, what)),
             '.' => self.skip(|c| c.is_ascii_punctuation()),
-            '@' => self.skip(char::is_alphabetic),
+            '@' => self.skip(unicode::is_alphabetic),
             '#' => self.skip(|c| c.is_ascii_digit()),
             other => self.rest = self.rest.strip_prefix(other)?,
         }

@@ -1,7 +1,7 @@
 //! JSON paths, such as `$.items[0]."unit price"`: parsing them, and finding the values that they name.
 
 use super::{Json, Steps, children, elements, refuse};
-use plait_store::{Datum, Error};
+use plait_store::{Datum, Error, unicode};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
@@ -42,7 +42,7 @@ impl Index {
 }
 
 fn is_plain(c: char) -> bool {
-    c.is_alphanumeric() || matches!(c, '_' | '$')
+    unicode::is_alphanumeric(c) || matches!(c, '_' | '$')
 }
 
 /// Parses one leg, and returns the rest of the path.
@@ -169,7 +169,7 @@ fn walk(
     let mut keys = json.as_object().into_iter().flat_map(|members| members.keys());
     for (at, child) in children(json).enumerate() {
         let _ = match keys.next() {
-            Some(key) if key.starts_with(char::is_alphabetic) && key.chars().all(is_plain) => {
+            Some(key) if key.starts_with(unicode::is_alphabetic) && key.chars().all(is_plain) => {
                 write!(place, ".{key}")
             }
             Some(key) => write!(place, ".{}", Json::from(&**key)),
