@@ -207,6 +207,9 @@ test("one click and one kill show the failover, and the chart agrees with the ve
 test("a recording has the picture, its dots and its chart", async () => {
   const file = join(cluster.home, "buyers.html");
   await cluster.json("load", "buyers", "--detach");
+  // On a busy machine, the first order can take longer than the recording.
+  await page.getByRole("button", { name: "End the load", exact: true }).waitFor();
+  for (const part of ["#dots .request-dot.order", ".machine .row"]) await page.waitForSelector(part);
   await cluster.json("console", "--record", file, "--for", "4s");
   await press("End the load");
   await shows("#verdict", "✓ Valid");
