@@ -23,7 +23,7 @@ impl Checkout {
         let programs = std::env::current_exe().ok()?.parent()?.to_owned();
         let main = sources(&programs.join("plait")).into_iter().find(|path| path.ends_with(MAIN))?;
         let root = main.ancestors().nth(Path::new(MAIN).components().count())?.to_owned();
-        let is_cargos = programs.join(".fingerprint").is_dir() && root.join("Cargo.toml").is_file();
+        let is_cargos = programs.join("build").is_dir() && root.join("Cargo.toml").is_file();
         is_cargos.then_some(Checkout { root, programs })
     }
 
