@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import playwright, { chromium } from "playwright-core";
+import { chromium, firefox } from "playwright-core";
 
 export const program = resolve(fileURLToPath(new URL("../..", import.meta.url)), process.env.PLAIT ?? "target/release/plait");
 export const PATIENCE_MS = 60000;
@@ -66,7 +66,8 @@ export const launch = () => chromium.launch({
 });
 
 // Debian's Firefox is driven through WebDriver BiDi. All names of hosts lead to this machine.
-export const launchFirefox = () => playwright._bidiFirefox.launch({
+export const launchFirefox = () => firefox.launch({
+  channel: "moz-firefox",
   executablePath: execFileSync("sh", ["-c", "command -v firefox-esr || command -v firefox"], { encoding: "utf8" }).trim(),
   firefoxUserPrefs: { "network.dns.forceResolve": "127.0.0.1" },
 });
