@@ -244,7 +244,7 @@ test("a link replays to the same state on each host, and a branch leaves the old
   await shows("#actions", "kill n3");
 });
 
-for (const release of ["33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e"]) {
+for (const release of ["33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e", "6db6351"]) {
   test(`the links of ${release} open on each host, and end as they did`, async () => {
     const links = JSON.parse(readFileSync(new URL(`../fixtures/releases/${release}-links.json`, import.meta.url), "utf8"));
     assert.equal(links.length, 6);

@@ -209,6 +209,11 @@ fn the_directory_of_572db7e_makes_a_cluster_that_can_be_attached() {
     can_be_attached("572db7e");
 }
 
+#[test]
+fn the_directory_of_6db6351_makes_a_cluster_that_can_be_attached() {
+    can_be_attached("6db6351");
+}
+
 fn can_be_attached(commit: &str) {
     let mut it = Machines::of_release(commit);
     it.found();

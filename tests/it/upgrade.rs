@@ -25,6 +25,7 @@ const WITH_SWEEP: Release = Release { commit: "9c9d5b9", format: 9 };
 const WITH_GRADES: Release = Release { commit: "c83cee4", format: 9 };
 const AS_A_SERVICE: Release = Release { commit: "cf5ece9", format: 9 };
 const WITH_SCENARIOS: Release = Release { commit: "572db7e", format: 9 };
+const WITH_THE_LAW_OF_LOCKS: Release = Release { commit: "6db6351", format: 9 };
 
 impl Release {
     fn file(self, ending: &str) -> PathBuf {
@@ -162,6 +163,11 @@ fn the_clusters_of_572db7e_open_whole() {
 }
 
 #[test]
+fn the_clusters_of_6db6351_open_whole() {
+    opens_whole(WITH_THE_LAW_OF_LOCKS);
+}
+
+#[test]
 fn the_backup_of_33cc512_is_restored_whole() {
     backup_is_restored_whole(WITH_PLAYGROUND);
 }
@@ -184,6 +190,11 @@ fn the_backup_of_cf5ece9_is_restored_whole() {
 #[test]
 fn the_backup_of_572db7e_is_restored_whole() {
     backup_is_restored_whole(WITH_SCENARIOS);
+}
+
+#[test]
+fn the_backup_of_6db6351_is_restored_whole() {
+    backup_is_restored_whole(WITH_THE_LAW_OF_LOCKS);
 }
 
 fn backup_is_restored_whole(release: Release) {
@@ -226,6 +237,11 @@ fn the_real_services_of_cf5ece9_open_whole() {
 #[test]
 fn the_real_services_of_572db7e_open_whole() {
     real_services_open_whole(WITH_SCENARIOS);
+}
+
+#[test]
+fn the_real_services_of_6db6351_open_whole() {
+    real_services_open_whole(WITH_THE_LAW_OF_LOCKS);
 }
 
 fn real_services_open_whole(release: Release) {

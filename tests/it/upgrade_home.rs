@@ -86,6 +86,12 @@ fn the_site_backup_project_and_labs_of_572db7e_open_whole() {
     assert!(results.contains("not passed: ") && results.contains("stored twice"), "{results}");
 }
 
+#[test]
+fn the_site_backup_project_and_labs_of_6db6351_open_whole() {
+    let Some(results) = opens_whole("6db6351") else { return };
+    assert!(results.contains("not passed: ") && results.contains("stored twice"), "{results}");
+}
+
 /// Returns the exported results of the labs, or `None` if the test is skipped.
 fn opens_whole(commit: &str) -> Option<String> {
     if !(need::site() && need::on_path("restic")) {
