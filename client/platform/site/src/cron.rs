@@ -6,6 +6,8 @@
 
 use crate::layout::{Host, Layout, port};
 use croner::parser::CronParser;
+use jiff::Timestamp;
+use jiff::tz::Offset;
 use plait_control::fail::{Fail, Res};
 use plait_control::http::Request;
 use plait_control::ports::local;
@@ -114,8 +116,9 @@ impl Job {
         match &self.schedule {
             Schedule::Every(seconds) => Some((now / seconds + 1) * seconds),
             Schedule::Times(times) => {
-                let now = chrono::DateTime::from_timestamp(now, 0)?;
-                Some(times.find_next_occurrence(&now, false).ok()?.timestamp())
+                let now = Offset::UTC.to_datetime(Timestamp::from_second(now).ok()?);
+                let next = times.find_next_occurrence(&now, false).ok()?;
+                Some(Offset::UTC.to_timestamp(next).ok()?.as_second())
             }
         }
     }
