@@ -73,7 +73,8 @@ impl Server {
     fn opened(&self, attr: Attr, flags: i32) -> (Attr, FileHandle, FopenFlags) {
         let handle = FileHandle(self.handles.fetch_add(1, Relaxed));
         let mut opened = FopenFlags::empty();
-        opened.set(FopenFlags::FOPEN_KEEP_CACHE, self.pages.open(&attr));
+        let must_drop = self.mappings.open(attr.ino, handle.0, flags);
+        opened.set(FopenFlags::FOPEN_KEEP_CACHE, self.pages.open(&attr) && !must_drop);
         // Through the page cache, the kernel would split an append at page boundaries, and another node's record
         // could land between the parts.
         opened.set(FopenFlags::FOPEN_DIRECT_IO, self.pages.are_bypassed() || flags & libc::O_APPEND != 0);
@@ -201,6 +202,7 @@ impl Server {
             }
             server.locks.release(ino, handle);
             server.unnamed().retain(|_, own| *own != handle);
+            server.mappings.close(ino, handle);
             server.pages.close(ino);
             server.tell(Request::Close { ino });
         });

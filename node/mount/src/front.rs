@@ -339,7 +339,7 @@ impl Filesystem for Front {
         let (server, ino) = (self.0.clone(), convert::ino(ino));
         // A read for the page cache names no process.
         if process.is_none() {
-            self.0.pages.read(ino);
+            return server.read_pages(ino, (offset, size.into()), reply);
         }
         self.0.writes.settled(ino, move || server.read(ino, (offset, size.into()), None, reply));
     }
@@ -361,14 +361,17 @@ impl Filesystem for Front {
         // O_APPEND.
         let mapped = write.contains(WriteFlags::FUSE_WRITE_CACHE);
         let appends = flags.0 & libc::O_APPEND != 0 && !mapped;
+        let turn = mapped.then(|| self.0.mappings.life(ino)).flatten();
         let how = How {
             handle: handle.0,
             at: (!appends).then_some(offset),
             keep_mode: !write.contains(WriteFlags::FUSE_WRITE_KILL_SUIDGID),
-            life: self.0.locks.life(ino, handle.0),
+            life: self.0.locks.life(ino, handle.0).into_iter().chain(turn).min(),
         };
-        // Only the kernel knows who has changed a mapped page, so it must get the error of such a write.
-        let at_once = appends || mapped || flags.0 & (libc::O_SYNC | libc::O_DSYNC | libc::O_DIRECT) != 0;
+        // Only the kernel knows who has changed a mapped page, so it must get the error of such a write. The end of a
+        // turn is an exception: a thread of the node waits in the kernel meanwhile, where not even SIGKILL ends it.
+        let is_awaited = mapped && !self.0.mappings.is_ending(ino);
+        let at_once = appends || is_awaited || flags.0 & (libc::O_SYNC | libc::O_DSYNC | libc::O_DIRECT) != 0;
         let bytes = data.len() as u32;
         let then = move |written| match written {
             Ok(()) => reply.written(bytes),

@@ -90,7 +90,10 @@ impl Invalidator {
         let own = self.clone();
         self.pages.drop_then(ino, move || {
             let (kernel, inode, at) = (&own.kernel, INodeNo(ino.0), size - 1);
-            if own.pages.has_size(ino, size)
+            // The kernel would wait for a page that a held read has locked. It knows a size in that page already.
+            let is_held = own.pages.held(ino).iter().any(|bytes| bytes.contains(&at));
+            if !is_held
+                && own.pages.has_size(ino, size)
                 && let Err(error) =
                     kernel.store(inode, at, &[last]).and_then(|()| kernel.inval_inode(inode, at as i64, 1))
             {

@@ -17,8 +17,9 @@
 //! a mapping, and that case is not urgent.
 
 use fuser::{INodeNo, Notifier};
-use plait_files::{Attr, Ino, Time};
+use plait_files::{Attr, Errno, Ino, Time};
 use std::collections::{HashMap, VecDeque};
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -30,6 +31,13 @@ const MAPPED_OLD_MAX: Duration = Duration::from_millis(100);
 
 /// Runs when the pages are dropped.
 type Then = Box<dyn FnOnce() + Send>;
+
+/// A request of the kernel for pages. It keeps them locked until it has the answer.
+pub(crate) struct PageRead {
+    pub bytes: Range<u64>,
+    /// Answers the request, or refuses it with the error.
+    pub then: Box<dyn FnOnce(Result<(), Errno>) + Send>,
+}
 
 /// A command for the thread that invalidates a file's cached pages.
 pub(crate) enum Order {
@@ -69,6 +77,8 @@ impl Told {
 
 pub(crate) struct Pages {
     told: Mutex<HashMap<Ino, Told>>,
+    /// The reads that wait for this node's turn at a file (module `mappings`).
+    held: Mutex<HashMap<Ino, Vec<PageRead>>>,
     orders: Sender<Order>,
     bypassed: AtomicBool,
 }
@@ -76,7 +86,15 @@ pub(crate) struct Pages {
 impl Pages {
     pub fn new() -> (Pages, Receiver<Order>) {
         let (sender, orders) = channel();
-        (Pages { told: Mutex::default(), orders: sender, bypassed: AtomicBool::new(false) }, orders)
+        (
+            Pages {
+                told: Mutex::default(),
+                held: Mutex::default(),
+                orders: sender,
+                bypassed: AtomicBool::new(false),
+            },
+            orders,
+        )
     }
 
     /// True if `read` and `write` bypass the page cache.
@@ -180,6 +198,45 @@ impl Pages {
         }
     }
 
+    fn all_held(&self) -> std::sync::MutexGuard<'_, HashMap<Ino, Vec<PageRead>>> {
+        self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn hold(&self, ino: Ino, read: PageRead) {
+        self.all_held().entry(ino).or_default().push(read);
+    }
+
+    pub fn take_held(&self, ino: Ino) -> Vec<PageRead> {
+        self.all_held().remove(&ino).unwrap_or_default()
+    }
+
+    /// The bytes of a file that held reads ask for, in ascending order.
+    pub fn held(&self, ino: Ino) -> Vec<Range<u64>> {
+        let mut held: Vec<_> =
+            self.all_held().get(&ino).into_iter().flatten().map(|read| read.bytes.clone()).collect();
+        held.sort_by_key(|bytes| bytes.start);
+        held
+    }
+
+    /// Returns when the kernel has written back and dropped the pages of a file. It leaves out those of held reads,
+    /// which are empty, and at which the kernel would wait.
+    pub fn drop_now(&self, kernel: &Notifier, ino: Ino) {
+        // A length of 0 means the rest of the file.
+        let drop_bytes = |from: u64, bytes: u64| {
+            if let Err(error) = kernel.inval_inode(INodeNo(ino.0), from as i64, bytes as i64) {
+                tracing::debug!(%error, ino = ino.0, "the kernel did not drop the pages of a file");
+            }
+        };
+        let mut from = 0;
+        for held in self.held(ino) {
+            if from < held.start {
+                drop_bytes(from, held.start - from);
+            }
+            from = from.max(held.end);
+        }
+        drop_bytes(from, 0);
+    }
+
     /// Tells the kernel to drop all pages of a file, and then calls `then`.
     pub fn drop_then(&self, ino: Ino, then: impl FnOnce() + Send + 'static) {
         // Sending fails only after the mount has ended, when nobody waits for an answer.
@@ -210,8 +267,8 @@ pub(crate) fn start(pages: &Arc<Pages>, orders: Receiver<Order>, kernel: Notifie
 
 fn attend(pages: &Weak<Pages>, orders: &Receiver<Order>, kernel: &Notifier) {
     let drop_pages = |ino: Ino| {
-        if let Err(error) = kernel.inval_inode(INodeNo(ino.0), 0, 0) {
-            tracing::debug!(%error, ino = ino.0, "the kernel did not drop the pages of a file");
+        if let Some(pages) = pages.upgrade() {
+            pages.drop_now(kernel, ino);
         }
     };
     let mut renewals: VecDeque<Renewal> = VecDeque::new();

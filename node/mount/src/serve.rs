@@ -3,7 +3,8 @@
 use crate::front::{Front, bytes, try_or_reply};
 use crate::invalidate::Invalidator;
 use crate::locks::Locks;
-use crate::pages::Pages;
+use crate::mappings::Mappings;
+use crate::pages::{PageRead, Pages};
 use crate::writes::Writes;
 use crate::{Backend, convert, pages, system, tasks};
 use fuser::{
@@ -41,6 +42,7 @@ pub(crate) struct Server {
     pub writes: Arc<Writes>,
     pub pages: Arc<Pages>,
     pub locks: Arc<Locks>,
+    pub mappings: Arc<Mappings>,
     pub handles: AtomicU64,
     pub unnamed: Mutex<HashMap<Ino, u64>>,
     /// Time of the last warning about a read-only directory.
@@ -56,18 +58,26 @@ pub(crate) fn start(
     let (pages, orders) = Pages::new();
     let pages = Arc::new(pages);
     let (large, inbox) = channel();
+    let writes = Writes::new(backend.clone(), pages.clone(), large);
+    let locks = Locks::new(backend.clone());
+    let mappings = Mappings::new(backend.clone(), locks.clone(), writes.clone(), pages.clone());
     let server = Arc::new(Server {
-        writes: Writes::new(backend.clone(), pages.clone(), large),
+        writes,
         backend: backend.clone(),
         cache,
         pages: pages.clone(),
-        locks: Locks::new(backend.clone()),
+        locks,
+        mappings: mappings.clone(),
         handles: AtomicU64::new(1),
         unnamed: Mutex::default(),
         read_only: Mutex::default(),
     });
     let attendant = Arc::downgrade(&server);
     let session = Session::new(Front(server), directory, &config())?;
+    // A mount with a cache time imitates GlusterFS, whose mappings are not coherent either.
+    if cache.is_zero() {
+        mappings.start(session.notifier());
+    }
     pages::start(&pages, orders, session.notifier())?;
     let invalidator = Invalidator::start(session.notifier(), pages, backend)?;
     thread::Builder::new().name("mount-tasks".to_owned()).spawn(move || tasks::attend(&attendant, &inbox))?;
@@ -233,6 +243,17 @@ impl Server {
     pub fn enter(self: &Arc<Self>, change: Change, reply: ReplyEntry) {
         let server = self.clone();
         self.change(change, None, move |answer| server.entry(answer, reply));
+    }
+
+    /// Reads parts of a file for the kernel's page cache.
+    pub fn read_pages(self: &Arc<Self>, ino: Ino, (at, bytes): (u64, u64), reply: ReplyData) {
+        let server = self.clone();
+        let then = Box::new(move |admitted: Result<(), Errno>| {
+            try_or_reply!(reply, admitted);
+            server.pages.read(ino);
+            server.writes.clone().settled(ino, move || server.read(ino, (at, bytes), None, reply));
+        });
+        self.mappings.admit(ino, PageRead { bytes: at..at + bytes, then });
     }
 
     /// Reads parts of a file. If a concurrent change has removed a needed chunk, reads the file's new content

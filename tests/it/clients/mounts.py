@@ -9,6 +9,7 @@ import json
 import mmap
 import os
 import socket
+import sqlite3
 import struct
 import subprocess
 import sys
@@ -193,6 +194,70 @@ def a_mapping_follows_a_file_that_was_renamed_over_another():
         with open(path(2, "a"), "r+b") as new:
             new.write(b"new")
         until("the mapping is renewed", lambda: mapped[:] == b"new")
+
+
+@case
+def sqlite_in_wal_mode_keeps_the_commits_of_all_nodes():
+    first = sqlite3.connect(path(1, "wal.db"), isolation_level=None)
+    assert first.execute("PRAGMA journal_mode = WAL").fetchone() == ("wal",)
+    first.execute("CREATE TABLE orders (buyer)")
+    code = f"""import sqlite3
+db = sqlite3.connect(sys.argv[1], isolation_level=None, timeout={WAIT_MAX})
+for line in sys.stdin:
+    db.execute("INSERT INTO orders VALUES (1)")
+    print(db.execute("SELECT COUNT(*) FROM orders").fetchone()[0])"""
+    buyers = [python(code, path(node, "wal.db")) for node in (1, 2, 3)]
+    for count, buyer in enumerate(buyers * 2, 1):
+        print(file=buyer.stdin, flush=True)
+        assert int(buyer.stdout.readline()) == count
+    list(THREADS.map(lambda buyer: buyer.communicate("\n" * 5), buyers))
+    assert first.execute("SELECT COUNT(*) FROM orders").fetchone() == (21,)
+    assert first.execute("PRAGMA integrity_check").fetchone() == ("ok",)
+    first.close()
+
+
+@case
+def mappings_on_three_nodes_are_one_memory():
+    # The processes pass a counter around without any lock. Meanwhile each changes its own byte in pages all over the file.
+    code = """import mmap, random
+me, memory = int(sys.argv[2]), mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
+counts = dict.fromkeys(range(me, len(memory), 1 << 18), 0)
+places = list(counts)
+while memory[0] < 6:
+    if memory[0] % 3 + 1 == me:
+        memory[0] += 1
+    at = random.choice(places)
+    assert memory[at] == counts[at]
+    memory[at] = counts[at] = (counts[at] + 1) % 256
+print(sum(counts.values()))"""
+    write(1, "memory", bytes(2 * MIB))
+    players = [python(code, path(node, "memory"), str(node)) for node in (1, 2, 3)]
+    sums = [int(player.communicate(timeout=WAIT_MAX)[0]) for player in players]
+    content = read(2, "memory")
+    assert [sum(content[node :: 1 << 18]) for node in (1, 2, 3)] == sums
+    until("the last turn ends with its descriptor", lambda: not locks("memory"))
+
+
+@case
+def a_mapping_of_a_silent_node_overwrites_nothing():
+    write(1, "fenced", bytes(4096))
+    code = """import mmap
+memory = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
+memory[0] = 1
+print()
+input()
+try:
+    memory.flush()
+except OSError as error:
+    print(error.errno)"""
+    silent = python(code, path(1, "fenced"))
+    silent.stdout.readline()
+    cut_off(1)
+    with open(path(2, "fenced"), "r+b") as file, mmap.mmap(file.fileno(), 0) as memory:
+        memory[1] = 2
+    heal()
+    assert int(silent.communicate("\n")[0]) in (errno.EIO, errno.ENOTCONN)
+    assert read(3, "fenced")[:2] == b"\0\2"
 
 
 @case
