@@ -61,6 +61,13 @@ pub fn hex(digest: Sha256) -> String {
     digest.finalize().iter().take(12).map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// A digest of the contents of a file.
+pub fn contents(mut file: impl io::Read) -> io::Result<i128> {
+    let mut digest = IoWrapper(Sha256::new());
+    io::copy(&mut file, &mut digest)?;
+    Ok(digest.0.finalize().iter().take(15).fold(0, |sum, byte| sum << 8 | i128::from(*byte)))
+}
+
 struct Walk<'a> {
     top: PathBuf,
     place: &'a Place,
@@ -244,12 +251,7 @@ impl Listing {
             .filter(|(path, _)| is_release && shared.iter().any(|(dir, _)| path.starts_with(dir)))
         {
             if let Entry::File { from, changed_ns, .. } = entry {
-                let mut digest = IoWrapper(Sha256::new());
-                fs::File::open(&*from)
-                    .and_then(|mut file| io::copy(&mut file, &mut digest))
-                    .map_err(|e| unreadable(from, &e))?;
-                *changed_ns =
-                    digest.0.finalize().iter().take(15).fold(0, |sum, byte| sum << 8 | i128::from(*byte));
+                *changed_ns = fs::File::open(&*from).and_then(contents).map_err(|e| unreadable(from, &e))?;
             }
         }
         let listing = Listing {
