@@ -28,7 +28,8 @@ async fn only_me(ctx: &Context, project: &Project, patience: Duration) -> Res<Op
 }
 
 fn is_tree(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+    // Git names a tree by SHA-1 or by SHA-256.
+    [40, 64].contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 /// The user's keys for Composer's repositories, which a build can't find in its own home.
@@ -130,9 +131,9 @@ pub async fn tidy(ctx: &Context, project: &Project) -> Res<()> {
         .filter_map(|site| site.cloud())
         .flat_map(|it| [&it.tree].into_iter().chain(&it.tree_before))
         .collect();
+    let is_spare = |name: &str| is_tree(name) && !used.iter().any(|tree| *tree == name);
     let all = std::fs::read_dir(project.dir.join("builds")).into_iter().flatten().flatten();
-    let mut spare: Vec<_> =
-        all.filter(|entry| !used.iter().any(|tree| entry.file_name() == tree.as_str())).collect();
+    let mut spare: Vec<_> = all.filter(|entry| entry.file_name().to_str().is_some_and(is_spare)).collect();
     spare.sort_by_cached_key(|entry| {
         std::cmp::Reverse(entry.metadata().and_then(|meta| meta.modified()).ok())
     });

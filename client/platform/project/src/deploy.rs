@@ -111,6 +111,12 @@ pub(crate) fn unfinished(place: &Place) -> Res<Option<String>> {
     Ok(Record::of(place)?.unfinished.map(|attempt| attempt.commit))
 }
 
+/// True if a deploy has ever begun to change this cluster.
+pub(crate) fn has_begun(place: &Place) -> Res<bool> {
+    let Record { unfinished, previous, failed } = Record::of(place)?;
+    Ok(unfinished.is_some() || previous.is_some() || !failed.is_empty())
+}
+
 pub(crate) fn has_failed(place: &Place, commit: &str) -> Res<bool> {
     Ok(Record::of(place)?.failed.contains(commit))
 }

@@ -15,6 +15,7 @@ use plait_control::operation::{self, Run, Title};
 use plait_control::ops::{console, down, up};
 use plait_control::ports::{BLOCK, DEFAULT_BASE};
 use plait_control::supervise::talk;
+use plait_site::cloud::Cloud;
 use plait_site::description::Site;
 use plait_site::layout::Layout;
 use serde::{Deserialize, Serialize};
@@ -112,6 +113,18 @@ fn stored(dir: &Path) -> Res<Option<Stored>> {
     }
 }
 
+/// True if a directory without a `project.json` is somebody else's. Plait's first file in its own is one of the two locks.
+fn is_foreign(dir: &Path) -> bool {
+    let names: Vec<_> =
+        dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.file_name()).collect();
+    !names.iter().any(|name| name == "build.lock") && names.iter().any(|name| name != "lock")
+}
+
+/// The name of the cluster of an environment.
+fn cluster_of(project: &str, environment: &str) -> String {
+    format!("{project}-{}", slug(environment, 31 - project.len().min(NAME_MAX)))
+}
+
 /// The names of the projects beside this cluster, with what is known of each.
 fn known(place: &Place) -> impl Iterator<Item = (String, Stored)> {
     let all = std::fs::read_dir(place.home.join(".projects")).into_iter().flatten().flatten();
@@ -145,6 +158,12 @@ impl Project {
         let dir = ctx.place.home.join(".projects").join(&name);
         let mut stored = match stored(&dir)? {
             Some(stored) => stored,
+            None if is_foreign(&dir) => {
+                let why = "Plait keeps the project's builds there, and it has files that Plait has not made";
+                return Err(Fail::state(format!("{} is in the way", dir.display()), why)
+                    .next("give the project another name: add --name NAME")
+                    .next("or choose another place for the clusters: --data-dir DIR"));
+            }
             None => Stored {
                 format: FORMAT,
                 repository: git.top.clone(),
@@ -181,8 +200,7 @@ impl Project {
     }
 
     fn named(&self, name: &str) -> Environment<'_> {
-        let cluster = format!("{}-{}", self.name, slug(name, 31 - self.name.len()));
-        let ctx = self.ctx.at(Place { name: cluster, ..self.ctx.place.clone() });
+        let ctx = self.ctx.at(Place { name: cluster_of(&self.name, name), ..self.ctx.place.clone() });
         Environment { project: self, name: name.to_owned(), tier: rules::tier(name), ctx }
     }
 
@@ -241,14 +259,22 @@ impl Project {
 impl Environment<'_> {
     /// The site that is deployed. Fails if the cluster has a site that is not the project's.
     pub fn site(&self) -> Res<Option<Site>> {
-        match Site::load(&self.ctx.place)? {
-            Some(site) if site.cloud().is_none() => Err(Fail::state(
-                format!("the cluster '{}' has another site", self.ctx.place.name),
-                "`plait site up` has made it",
-            )
-            .next("give the project another name: add --name NAME")),
-            site => Ok(site),
-        }
+        let Some(site) = Site::load(&self.ctx.place)? else { return Ok(None) };
+        let cluster = &self.ctx.place.name;
+
+        // The branch `b-staging` of the project `a` has the same cluster name as Staging of the project `a-b`. Any other
+        // foreign site has come with a backup.
+        let why = match site.cloud() {
+            None => "`plait site up` has made it".to_owned(),
+            Some(Cloud { project, environment, .. })
+                if *project != self.project.name && cluster_of(project, environment) == *cluster =>
+            {
+                format!("it is the environment {environment} of the project {project}")
+            }
+            Some(_) => return Ok(Some(site)),
+        };
+        Err(Fail::state(format!("the cluster '{cluster}' has another site"), why)
+            .next("give the project another name: add --name NAME"))
     }
 
     /// The site, unless it has come with another environment's backup.
@@ -352,7 +378,7 @@ impl Environment<'_> {
         self.may_start().await.and_then(|()| self.project.note(&self.name, true))?;
         let port_base = (!self.ctx.place.exists()).then(|| self.free_base()).transpose()?;
         let set = [&[format!("nodes={}", self.tier.nodes)], &self.project.real[..]].concat();
-        let options = up::Options { port_base, timing_scale: None, set };
+        let options = up::Options { port_base, set, ..up::Options::default() };
         let text = format!("starting the cluster {}", self.ctx.place.name);
         run.step("cluster", text, async |_| up::up(&self.ctx.silent(), &options, None).await.map(drop)).await
     }
@@ -399,6 +425,14 @@ impl Environment<'_> {
             )
             .next("list them: plait environment ls"));
         }
+
+        // A cluster that only has the environment's name is somebody else's.
+        if wipe && self.site()?.is_none() && !deploy::has_begun(&self.ctx.place)? {
+            let what = format!("the cluster '{}' is not wiped", self.ctx.place.name);
+            return Err(Fail::state(what, "this project has never been deployed there")
+                .next(format!("if you don't need its data: {}", self.ctx.command("down --wipe"))));
+        }
+
         let _only = self.project.only_me().await?;
         down::down(&self.ctx, wipe).await?;
         self.project.note(&self.name, !wipe)
