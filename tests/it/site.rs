@@ -5,6 +5,7 @@ mod own;
 mod presets;
 mod project;
 mod scale;
+mod strangers;
 mod with;
 
 use plait_tests::cluster::{Process, Ran, binary, generous, run};
@@ -114,7 +115,11 @@ impl Site {
 
     /// The processes that work in the site's directory.
     fn processes(&self) -> Vec<Process> {
-        let dir = self.home.canonicalize().expect("it exists").join("default/site");
+        self.processes_of("default")
+    }
+
+    fn processes_of(&self, cluster: &str) -> Vec<Process> {
+        let dir = self.home.canonicalize().expect("it exists").join(cluster).join("site");
         let pids = std::fs::read_dir("/proc")
             .expect("Linux")
             .flatten()

@@ -225,7 +225,11 @@ fn an_application_runs_from_a_copy_and_keeps_its_secrets() {
 
     let balancer = site.unit("lb1")["pid"].clone();
     write(&app, "index.php", &INDEX.replace("first", "second"));
-    site.plait(&["site", "up"]).ok();
+    write(&app, "storage/seed.txt", "a new seed");
+    write(&app, "pub/media/logo.txt", "a new logo");
+    let said = site.plait(&["site", "up"]).ok().err;
+    assert!(said.contains("files rm var/.writable/storage/seed.txt") && !said.contains("logo"), "{said}");
+    assert_eq!(site.get("/pub/media/logo.txt?again", &[]).body, "a new logo");
     assert!(site.get("/?cache=public,max-age=600", &[]).body.starts_with("second"));
     assert_eq!(site.plait(&["site", "exec", "n3", "--", "cat", "storage/seed.txt"]).ok().out, "written");
     assert_eq!(site.unit("lb1")["pid"], balancer, "a unit that has not changed goes on");
@@ -273,7 +277,15 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     ] {
         write(&store, path, text);
     }
-    site.plait(&["site", "up", "--app", "store"]).ok();
+    let cache = |line: &str| site.plait(&line.split(' ').collect::<Vec<_>>()).ok().out;
+    let modes = || cache("cache CONFIG GET repl-ack") + &cache("cache CONFIG GET maxmemory-async-policy");
+    assert!(!modes().contains(":async"), "another application stays durable: {}", modes());
+    cache("cache -n 1 SET job queued");
+    cache("cache -n 2 SET zc:k:old page");
+    let said = site.plait(&["site", "up", "--app", "store"]).ok().err;
+    assert!(said.contains("databases 2 and 3; they are async"), "{said}");
+    assert!(modes().contains("quorum 2:async 3:async") && modes().contains("allkeys-lru"), "{}", modes());
+
     let cdn = |options: &[&str]| fetch(&format!("http://127.0.4.2:{}/", site.base + 80), options);
     let first = cdn(&[]);
     assert!(
@@ -284,7 +296,9 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     );
     assert_eq!(cdn(&[]).body, first.body);
     assert_ne!(cdn(&["-b", "X-Magento-Vary=wholesale"]).body, first.body);
-    assert_eq!(cdn(&["-X", "PURGE", "-H", "X-Magento-Tags-Pattern: ((^|,)cat_p_1(,|$))"]).status, 200);
+    let purge = ["-X", "PURGE", "-H", "X-Magento-Tags-Pattern: ((^|,)cat_p_1(,|$))"];
+    assert_eq!((cdn(&purge).status, cdn(&[]).body), (403, first.body.clone()));
+    assert_eq!(fetch(&format!("http://127.0.4.2:{}/", site.base + 81), &purge).status, 200);
     assert_ne!(cdn(&[]).body, first.body);
 
     let at =
@@ -299,14 +313,27 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     let settings =
         || serde_json::from_str::<serde_json::Value>(&at("/?own", &["-d", "a"]).body).expect("JSON");
     assert_eq!(settings()["session"]["redis"]["disable_locking"], 1);
-    site.plait(&["site", "up", "--routing", "pro"]).ok();
+    cache("cache CONFIG SET repl-ack quorum");
+    let said = site.plait(&["site", "up", "--routing", "pro"]).ok().err;
+    assert!(said.contains("keeps the modes that you have set") && !modes().contains(":async"), "{said}");
     let own = settings();
+    assert_eq!(own["http_cache_hosts"][1]["port"], site.base + 81);
+    assert_eq!(own["cache"]["frontend"]["page_cache"]["backend_options"]["database"], 3);
     let (session, cache) = (&own["session"]["redis"], &own["cache"]["frontend"]["default"]);
     assert!(session["disable_locking"] == 0 && session["max_concurrency"] == 3, "{own}");
     assert!(cache["backend"] == "RemoteSynchronizedCache" && !own.to_string().contains("far"), "{own}");
     assert_eq!(own["db"]["connection"]["default"]["host"], format!("127.0.0.1:{}", site.base + 6));
     let reader = own["db"]["slave_connection"]["default"]["host"].as_str().expect("an address");
     assert!(reader.ends_with(&format!(":{}", site.base + 4)), "{own}");
+    let read = "echo (new PDO('mysql:host=' . getenv('DB_READ_HOST') . ';port=' . getenv('DB_READ_PORT'),
+        getenv('DB_USER'), getenv('DB_PASS')))->query('SELECT 42')->fetchColumn();";
+    assert_eq!(site.plait(&["site", "exec", "--", "php", "-r", read]).ok().out, "42");
+    site.keeps_strangers_out("default", 5);
+
+    // With the modes that the site has set, the next application gets durable databases again.
+    site.plait(&["cache", "CONFIG", "SET", "repl-ack", "quorum 2:async 3:async"]).ok();
+    site.plait(&["site", "up", "--preset", "shop"]).ok();
+    assert!(!modes().contains(":async") && modes().contains("noeviction"), "{}", modes());
 }
 
 #[test]

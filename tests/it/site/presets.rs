@@ -68,7 +68,9 @@ fn wordpress_runs_through_a_killed_node_and_leaves_nothing_behind() {
         let page = fetch(&format!("http://127.0.4.{copy}:{}{post}", site.base + 80), &["-H", &host]);
         assert!(page.body.contains("Written without n1") && !page.body.contains("Howdy"), "{}", page.head);
     }
-    assert_eq!(site.get("/plait-install.php", &[]).status, 404);
+    for installer in ["/plait-install.php", "/wp-admin/install.php"] {
+        assert_eq!(site.get(installer, &[]).status, 404);
+    }
 
     // A frozen node has no process that runs. A new supervisor takes all over as it is.
     site.plait(&["start", "n1"]).ok();

@@ -1,5 +1,6 @@
 //! A project: a commit goes through its environments under load, and deploys meet failures in each phase.
 
+mod in_the_way;
 mod long;
 mod settings;
 
@@ -529,6 +530,8 @@ fn the_files_of_a_project_configure_its_site() {
     assert_eq!(modes.lines().map(|mode| &mode[..1]).collect::<Vec<_>>(), ["7", "6", "4"]);
     project.on("integration", "site up --preset shop").refused(2);
     let host = variable("RELATIONSHIPS")["database"][0]["host"].as_str().expect("an address").to_owned();
+    project.site.keeps_strangers_out("my-shop-integration", 1);
+    in_the_way::only_the_own_store_is_found(&project);
     project.plait("environment down").ok();
     let other_server = std::net::TcpListener::bind((host, 3306)).expect("the port is free again");
     assert!(project.plait("environment up").refused(5).err.contains("stop the MySQL server"));
@@ -536,10 +539,7 @@ fn the_files_of_a_project_configure_its_site() {
     project.plait("environment up").ok();
     assert_eq!(numbers(&get("probe.php", "localhost"))[1], 1);
 
-    project.edit(APP, "sh phase.sh post", "chmod u+w pub && rm pub/media && mkdir pub/media");
-    project.commit(2);
-    assert!(project.plait("deploy").refused(1).err.contains("a hook has removed the mount pub/media"));
-    project.on("integration", "site exec -- test -L pub/media").ok();
+    in_the_way::a_deploy_keeps_what_it_has_not_made(&project);
 }
 
 /// Part of the test of the queue, which has its program.

@@ -30,6 +30,7 @@ fn dns() {
         site.plait(&[undo, "cdn1"]).ok();
     }
     site.whole();
+    site.keeps_strangers_out("default", 0);
     site.drill(&["dns1", "cdn2"]);
     site.down();
 }
@@ -39,6 +40,8 @@ fn dns() {
 fn search() {
     let site = Site::new();
     let Some(_) = site.up("search", &["--with", "search"]) else { return };
+    site.keeps_strangers_out("default", 6);
+
     // Only OpenSearch forgives the spelling.
     let finds = || {
         let page = site.get("/search?q=expresso", &[]);
@@ -65,6 +68,7 @@ fn search() {
 fn queue() {
     let site = Site::new();
     let Some(_) = site.up("queue", &["--with", "queue"]) else { return };
+    site.keeps_strangers_out("default", 1);
     site.drill(&["n1/queue", "n2"]);
     // With a queue, the cron job confirms only the orders that it gets from there.
     until("all orders have passed the queue", "0", || {
@@ -128,6 +132,7 @@ fn monitoring() {
             Some(0)
         );
     }
+    site.keeps_strangers_out("default", 5);
     site.drill(&["prometheus", "jaeger", "traces"]);
     until("Prometheus is back", "\"8\"", targets);
     site.down();

@@ -14,7 +14,7 @@ use plait_control::supervise::plan::{self, Program};
 use plait_control::text::quoted;
 use plait_site::description::{Mistake, Preset, Routing, Service, Site, Source};
 use plait_site::layout::Layout;
-use plait_site::{up, variables, web};
+use plait_site::{relay, up, variables, web};
 use serde_json::json;
 use std::ffi::OsString;
 use std::os::unix::process::CommandExt;
@@ -75,6 +75,13 @@ pub enum SiteVerb {
     /// The unit that collects traces
     #[command(hide = true)]
     Traces,
+    /// Run a unit's program, and pass only the owner's connections on to it
+    #[command(hide = true)]
+    Relay {
+        routes: Vec<relay::Route>,
+        #[arg(last = true, required = true)]
+        command: Vec<OsString>,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -288,6 +295,7 @@ pub async fn run(ctx: &Ctx, verb: SiteVerb) -> Res<ExitCode> {
             })
         }
         SiteVerb::Cron { node } => plait_site::cron::serve(&Layout::load(&ctx.control())?, node).await?,
+        SiteVerb::Relay { routes, command } => return relay::run(routes, &command[0], &command[1..]).await,
         SiteVerb::Traces => plait_site::traces::serve(&Layout::load(&ctx.control())?).await?,
     }
     Ok(ExitCode::SUCCESS)

@@ -1,5 +1,6 @@
 //! The description of a site: its application and its optional services. It is kept in the file `site/site.toml`.
 
+use crate::cache::Claim;
 use crate::cloud::{Cloud, Monitoring};
 use crate::cron::Job;
 use crate::machine::WEB_MAX;
@@ -104,6 +105,9 @@ pub struct Site {
     pub otlp: Option<String>,
     /// The password of the back office, the proxies, the queue, purges and monitoring.
     pub password: String,
+    /// `None` if the application has never been Magento.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cache: Option<Claim>,
     pub application: Application,
 }
 
@@ -198,6 +202,7 @@ impl Site {
             routing: None,
             otlp: None,
             password: home::secret()?,
+            cache: None,
             application: Application::of(Source::Preset(Preset::Shop)),
         })
     }

@@ -70,6 +70,8 @@ pub mod port {
     pub const READERS: u16 = 4;
     pub const HTTP: u16 = 80;
     pub const PROXY: u16 = 81;
+    /// A CDN server's port for the purges of Magento, which can send no password.
+    pub const PURGE: u16 = 81;
     pub const DNS: u16 = 82;
     pub const SEARCH: u16 = 83;
     pub const SEARCH_PEERS: u16 = 84;
@@ -190,6 +192,11 @@ impl Layout {
     /// The numbers of the CDN's points.
     pub fn cdns(&self) -> &'static [u8] {
         if self.site.cloud().is_some_and(|cloud| !cloud.has_cdn) { &[] } else { self.balancers() }
+    }
+
+    /// The CDN servers that take purges from the owner without a password.
+    pub(crate) fn purged(&self) -> &'static [u8] {
+        if self.site.application.kind() == Kind::Magento { self.cdns() } else { &[] }
     }
 
     /// The nodes, and then the web nodes.

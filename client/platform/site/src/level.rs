@@ -9,6 +9,7 @@ mod dns;
 mod haproxy;
 mod locations;
 mod monitoring;
+pub(crate) mod private;
 mod queue;
 pub(crate) mod search;
 mod web;
@@ -30,6 +31,8 @@ use plait_control::supervise::plan::{self, Check, Program};
 use plait_control::version::Version;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -131,7 +134,7 @@ impl Unit {
         program.name == self.program.name && program.digest == self.digest()
     }
 
-    /// Writes the unit's directory, and returns its program.
+    /// Writes the unit's directory, and returns its program. The files in `bin` are scripts.
     pub fn write(mut self) -> Res<Program> {
         self.program.digest = self.digest();
         let dir = &self.program.directory;
@@ -143,6 +146,10 @@ impl Unit {
             let text = live.map_or(text, |(_, text)| text);
             if !std::fs::read_to_string(&path).is_ok_and(|old| old == *text) {
                 std::fs::write(&path, text).map_err(|e| Fail::file("write", &path, &e))?;
+            }
+            if name.starts_with("bin/") {
+                std::fs::set_permissions(&path, Permissions::from_mode(0o700))
+                    .map_err(|e| Fail::file("write", &path, &e))?;
             }
         }
         let copy = &self.program.program;
@@ -180,19 +187,19 @@ impl Planner<'_> {
         let has = |service| self.layout.site.has(service);
         // Varnish and the servers in Java and Erlang take longest, so they start first.
         let mut units = Vec::from_iter(self.layout.cdns().iter().map(|copy| cdn::varnish(self, *copy)));
-        units.extend(has(Service::Queue).then(|| queue::epmd(self)));
+        units.extend(has(Service::Queue).then(|| queue::epmd(self)).transpose()?);
         for slot in self.layout.slots.iter().copied() {
             units.extend(has(Service::Search).then(|| search::opensearch(self, slot)).transpose()?);
             units.extend(has(Service::Queue).then(|| queue::rabbitmq(self, slot)));
             let node = Machine::Node(slot);
             units.extend([web::php(self, node), web::nginx(self, node)?, web::tinyproxy(self, slot)]);
-            units.push(haproxy::gateway(self, node));
+            units.push(haproxy::gateway(self, node)?);
             units.extend(web::cron(self, slot)?);
             units.extend(web::workers(self, slot));
         }
         units.extend(self.web_nodes(WebNode::first(self.layout.site.web))?);
         units.extend(self.layout.balancers().iter().map(|copy| haproxy::balancer(self, *copy)));
-        units.push(haproxy::network(self));
+        units.push(haproxy::network(self)?);
         units.extend(PAIR.iter().filter(|_| has(Service::Dns)).map(|copy| dns::gdnsd(self, *copy)));
         if has(Service::Monitoring) {
             units.extend(monitoring::units(self)?);
@@ -207,7 +214,7 @@ impl Planner<'_> {
             units.extend([
                 web::php(self, machine),
                 web::nginx(self, machine)?,
-                haproxy::gateway(self, machine),
+                haproxy::gateway(self, machine)?,
             ]);
         }
         Ok(units)

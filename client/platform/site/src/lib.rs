@@ -5,6 +5,7 @@
 //! [`scale`], [`status`], [`drill`]) return typed values and never print.
 
 pub mod buyers;
+mod cache;
 pub mod cloud;
 mod code;
 pub mod cron;
@@ -17,6 +18,7 @@ mod level;
 mod links;
 pub mod machine;
 pub mod preset;
+pub mod relay;
 pub mod release;
 pub mod rotate;
 pub mod scale;

@@ -10,7 +10,7 @@ use crate::layout::{Host, Layout, port};
 use crate::level::{Planner, Unit};
 use crate::status::balance;
 use crate::tools::{self, Tools};
-use crate::{seed, up};
+use crate::{cache, seed, up};
 use plait_control::account;
 use plait_control::context::{Context, Step};
 use plait_control::fail::{Code, Fail, Res};
@@ -23,7 +23,7 @@ use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, NodeState};
 use std::os::unix::fs::symlink;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -38,6 +38,13 @@ const PASSING: Duration = Duration::from_millis(10);
 /// The directory with the nodes' copies of a release.
 pub fn dir(place: &Place, tree: &str) -> PathBuf {
     place.site().join("releases").join(format!("{tree:.12}"))
+}
+
+/// True for a path that [`dir`] gives, and for its unfinished copies.
+fn is_release(path: &Path) -> bool {
+    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let tree = name.strip_suffix(".next").or(name.strip_suffix(".old")).unwrap_or(name);
+    tree.len() == 12 && tree.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 fn gate(place: &Place) -> PathBuf {
@@ -126,12 +133,17 @@ impl Release {
 
     /// Copies the release's shared files through a node that serves. If that node fails, another one is used.
     async fn seed(&self, ctx: &Context, replaces: bool, step: &Step<'_>) -> Res<()> {
-        let through =
-            |slot| seed::seed(&self.listing, &ctx.place, &ctx.place.mount(slot), replaces, step).map(drop);
-        match through(serving_node(ctx).await?) {
-            Err(_) => through(serving_node(ctx).await?),
-            done => done,
+        let through = |slot| seed::seed(&self.listing, &ctx.place, &ctx.place.mount(slot), replaces, step);
+        let kept = match through(serving_node(ctx).await?) {
+            Err(_) => through(serving_node(ctx).await?)?,
+            Ok(kept) => kept,
+        };
+
+        // A deploy copies twice, and the second time meets these files again.
+        if replaces {
+            seed::report(ctx, &kept);
         }
+        Ok(())
     }
 
     /// Runs the programs of a release, empties the CDN, opens the gate, and then starts the cron jobs and the workers.
@@ -208,7 +220,7 @@ impl<'a> Switch<'a> {
     /// Gives each node its copy of the release, and checks all that can be checked. Visitors notice nothing.
     pub async fn prepare(ctx: &'a Context, site: Site, step: &Step<'_>) -> Res<Switch<'a>> {
         let _only = up::only_me(ctx)?;
-        let (old, new) = (Site::load(&ctx.place)?, Release::of(&ctx.place, site)?);
+        let (old, mut new) = (Site::load(&ctx.place)?, Release::of(&ctx.place, site)?);
         new.listing.notes().iter().for_each(|note| ctx.note(note));
         new.listing.install(&new.layout, step)?;
         up::check_addresses(&new.plan(|planner| planner.units())?, &plan::read(&ctx.place))?;
@@ -230,6 +242,7 @@ impl<'a> Switch<'a> {
             )
             .next(format!("see what it was given: {}", nginx.directory.join("nginx.conf").display())));
         }
+        cache::arrange(ctx, &mut new.layout).await?;
         new.seed(ctx, false, step).await?;
         Ok(Switch { ctx, new, old, _only })
     }
@@ -242,14 +255,18 @@ impl<'a> Switch<'a> {
     /// Otherwise that node would serve other files than the rest. The read-only modes don't stop a hook that runs as root.
     pub fn check_mounts(&self, slot: Slot) -> Res<()> {
         let (place, mut changed) = (&self.ctx.place, Vec::new());
-        let aside = place.site().join("left-by-hook");
+        // The files that an earlier hook has left stay too.
+        let mut numbered = (1..).map(|number| place.site().join(format!("left-by-hook/{number}")));
+        let aside =
+            numbered.find(|dir| dir.symlink_metadata().is_err()).expect("there are numbers without end");
+
         for (dir, on_mount) in &self.new.listing.shared {
             let (link, target) = (self.layout().code(slot).join(dir), place.mount(slot).join(on_mount));
             if link.read_link().is_ok_and(|it| it == target) {
                 continue;
             }
             let kept = aside.join(dir);
-            home::remove_tree(&kept).and_then(|()| home::make_dir(kept.parent().unwrap_or(&aside)))?;
+            home::make_dir(kept.parent().unwrap_or(&aside))?;
             let moved = if link.symlink_metadata().is_ok() { std::fs::rename(&link, &kept) } else { Ok(()) };
             moved.and_then(|()| symlink(target, &link)).map_err(|e| Fail::file("make", &link, &e))?;
             changed.push(dir.display().to_string());
@@ -316,7 +333,7 @@ impl<'a> Switch<'a> {
         let kept: Vec<PathBuf> = trees.map(|tree| dir(&self.ctx.place, tree)).collect();
         let all = std::fs::read_dir(self.ctx.place.site().join("releases")).into_iter().flatten().flatten();
         all.map(|entry| entry.path())
-            .filter(|path| !kept.contains(path))
+            .filter(|path| is_release(path) && !kept.contains(path))
             .try_for_each(|path| home::remove_tree(&path))
     }
 }

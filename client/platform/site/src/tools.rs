@@ -142,6 +142,11 @@ pub fn path_for(place: &Place, cloud: &Cloud) -> Option<String> {
     Some(format!("{}:{path}", dir.to_str()?))
 }
 
+/// True if a program of the site has ports without a password.
+fn needs_namespaces(site: &Site) -> bool {
+    [Service::Search, Service::Queue, Service::Monitoring].into_iter().any(|service| site.has(service))
+}
+
 fn programs(site: &Site) -> Vec<(&'static str, Package)> {
     use Package::{Conda, Debian};
     let mut all = vec![
@@ -169,6 +174,9 @@ fn programs(site: &Site) -> Vec<(&'static str, Package)> {
             }
             Service::None => &[],
         });
+    }
+    if needs_namespaces(site) {
+        all.extend([("unshare", Debian("util-linux")), ("ip", Debian("iproute2"))]);
     }
     all
 }
@@ -241,6 +249,9 @@ pub fn find(place: &Place, site: &Site) -> Res<Tools> {
         return Err(refusal(place, &missing, &too_old));
     }
     tools.paths.get("opensearch").map(|script| crate::level::search::check_java(script)).transpose()?;
+    if needs_namespaces(site) {
+        crate::level::private::check_machine(&tools)?;
+    }
     Ok(tools)
 }
 

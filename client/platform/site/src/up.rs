@@ -4,12 +4,12 @@
 //! changed only where its description has changed.
 
 use crate::code::Listing;
-use crate::description::{self, Application, Mistake, Routing, Service, Site, Source};
+use crate::description::{self, Application, Kind, Mistake, Routing, Service, Site, Source};
 use crate::layout::{Host, Layout, USUAL_SQL_PORT, port};
 use crate::level::{Planner, Unit};
 use crate::status::{self, Status, balance};
 use crate::tools::{self, Tools};
-use crate::{preset, scale, seed, variables};
+use crate::{cache, preset, scale, seed, variables};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock};
@@ -20,6 +20,7 @@ use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
 use plait_control::supervise::talk::{self, NodeState, UnitView};
 use plait_control::{events, tail, text};
+use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -162,20 +163,16 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
 
     let _only = only_me(ctx)?;
     // Another command may have made the site meanwhile, and with it the password.
-    let layout = Layout::new(place, describe(Site::load(place)?.unwrap_or(site), options)?)?;
+    let mut layout = Layout::new(place, describe(Site::load(place)?.unwrap_or(site), options)?)?;
     check_addresses(&Planner { layout: &layout, tools: &tools, code: "" }.units()?, &plan::read(place))?;
+    cache::arrange(ctx, &mut layout).await?;
     layout.site.save(place)?;
     let step = ctx.step("code", format!("copying {}", layout.site.application.title()));
     let code = listing.install(&layout, &step)?;
     let kept = seed::seed(&listing, place, mount.as_ref(), true, &step)?;
     step.done("");
     listing.notes().iter().for_each(|note| ctx.note(note));
-    if let Some(first) = kept.first() {
-        let files = text::counted(kept.len() as u64, "file");
-        ctx.note(&format!(
-            "the shared files have {files} of the application already, such as {first}; none is replaced"
-        ));
-    }
+    seed::report(ctx, &kept);
 
     let step = ctx.step("units", "starting the programs");
     let units = Planner { layout: &layout, tools: &tools, code: &code }.units()?;
@@ -267,7 +264,7 @@ pub async fn running_node(ctx: &Context) -> Res<Slot> {
 }
 
 /// A command that runs in a node's copy of the application, with that node's variables.
-pub fn command(layout: &Layout, slot: Slot, program: impl AsRef<std::ffi::OsStr>) -> Command {
+pub fn command(layout: &Layout, slot: Slot, program: impl AsRef<OsStr>) -> Command {
     let mut command = match variables::launcher(layout) {
         Some(words) => {
             let mut shell = Command::new("/bin/sh");
@@ -279,16 +276,29 @@ pub fn command(layout: &Layout, slot: Slot, program: impl AsRef<std::ffi::OsStr>
     at_home_in(&mut command, &layout.code(slot));
     // Without the user's home, a `plait` that it starts would not find the clusters.
     command.env("PLAIT_HOME", &layout.place.home).envs(variables::of(layout, slot));
+
+    if layout.site.cloud().is_some() && layout.site.application.kind() == Kind::Magento {
+        let of_project = command.get_envs().find(|(name, _)| *name == "PATH").and_then(|(_, path)| path);
+        let path = of_project.map(OsString::from).or_else(|| std::env::var_os("PATH")).unwrap_or_default();
+        let own = layout.unit_dir(&format!("{slot}/php")).join("bin");
+        command.env("PATH", [own.as_os_str(), &path].join(OsStr::new(":")));
+    }
     command
 }
 
 /// Makes `dir` the working directory and the home of a command, as the application's directory is in the cloud. So a bare
-/// `cd` or `~` never leads to the user's own files.
+/// `cd` or `~` never leads to the user's own files, and `git` never finds the user's repository.
 pub fn at_home_in(command: &mut Command, dir: &std::path::Path) {
     command.current_dir(dir).env("PWD", dir).env("HOME", dir).env_remove("OLDPWD").env_remove("CDPATH");
     for kind in ["CACHE", "CONFIG", "DATA", "STATE"] {
         command.env_remove(format!("XDG_{kind}_HOME"));
     }
+
+    // A hook of Git that runs `plait` has these set for its repository. And the clusters may be inside a repository.
+    for name in ["DIR", "WORK_TREE", "INDEX_FILE", "COMMON_DIR", "OBJECT_DIRECTORY", "PREFIX"] {
+        command.env_remove(format!("GIT_{name}"));
+    }
+    command.env("GIT_CEILING_DIRECTORIES", dir.parent().unwrap_or(dir));
 }
 
 fn install(ctx: &Context, layout: &Layout, tools: &Tools, slot: Slot) -> Res<()> {

@@ -1,5 +1,6 @@
 //! The variables with which an application finds its services.
 
+use crate::cache;
 use crate::cloud::{Cloud, Endpoint, encoded};
 use crate::description::{Kind, Mistake, Routing, Service};
 use crate::layout::{Host, Layout, USER, port};
@@ -183,6 +184,8 @@ fn magento(layout: &Layout, machine: Machine) -> Vec<(String, String)> {
         ("web/secure/use_in_frontend", "0".to_owned()),
         ("web/secure/use_in_adminhtml", "0".to_owned()),
         ("web/cookie/cookie_domain", String::new()),
+        // A copy of a live store must not send mail through its SMTP server.
+        ("system/smtp/transport", "sendmail".to_owned()),
         ("system/full_page_cache/caching_application", "2".to_owned()),
     ];
     all.extend(["web/unsecure/base_url", "web/secure/base_url"].map(|path| (path, layout.url())));
@@ -202,8 +205,15 @@ fn magento(layout: &Layout, machine: Machine) -> Vec<(String, String)> {
     let facts = format!("{all:?} {:?} {code}", layout.site.application.environment);
     let prefix = format!("{}_", &crate::code::hex(sha2::Digest::new_with_prefix(facts))[..8]);
     let routing = if layout.site.routing() == Routing::Pro { "pro" } else { "local" };
-    let own =
-        [("PLAIT_PREPEND", hook), ("PLAIT_CACHE_PREFIX", prefix), ("PLAIT_ROUTING", routing.to_owned())];
+    let databases = layout.site.cache.as_ref().and_then(|claim| claim.databases).unwrap_or(cache::USUAL);
+    let purge = |copy: &u8| format!("http://{}/", layout.at(Host::Cdn(*copy), port::PURGE));
+    let own = [
+        ("PLAIT_PREPEND", hook),
+        ("PLAIT_CACHE_PREFIX", prefix),
+        ("PLAIT_CACHE_DATABASES", format!("{},{}", databases[0], databases[1])),
+        ("PLAIT_PURGE_URLS", layout.purged().iter().map(purge).collect::<Vec<_>>().join(",")),
+        ("PLAIT_ROUTING", routing.to_owned()),
+    ];
     let own = own.map(|(name, value)| (name.to_owned(), value));
     all.into_iter().map(|(path, value)| (name(path), value)).chain(own).collect()
 }

@@ -26,8 +26,10 @@ backend origin_health {
 }
 
 sub purge_by_tag {
+    if (req.http.Fastly-Key != "{{ password }}") {
+        return (synth(403, "A purge needs the password of the site in Fastly-Key"));
+    }
 {% if kind == "magento" %}
-    # Magento can't send a password with its purges.
     if (req.http.X-Magento-Tags-Pattern) {
         if (std.ban("obj.http.X-Magento-Tags ~ " + req.http.X-Magento-Tags-Pattern)) {
             return (synth(200, "Purged"));
@@ -35,9 +37,6 @@ sub purge_by_tag {
         return (synth(400, std.ban_error()));
     }
 {% endif %}
-    if (req.http.Fastly-Key != "{{ password }}") {
-        return (synth(403, "A purge needs the password of the site in Fastly-Key"));
-    }
     if (req.http.Surrogate-Key !~ "^[\w/-]+( [\w/-]+)*$") {
         return (synth(400, "A purge needs its tags in Surrogate-Key"));
     }

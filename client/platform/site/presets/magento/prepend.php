@@ -64,12 +64,13 @@ if (get_cfg_var('plait.auto_prepend_file')) {
         return $server + ['port' => getenv('REDIS_PORT'), 'database' => $number] + $options;
     };
     $cache = $settings['cache'] ?? [];
+    $databases = explode(',', (string) getenv('PLAIT_CACHE_DATABASES'));
     $frontends = [];
     foreach ($section($cache['frontend'] ?? []) + ['default' => [], 'page_cache' => []] as $name => $frontend) {
         $frontend = $section($frontend);
         $options = $section($frontend['backend_options'] ?? []);
         $backend = $frontend['backend'] ?? null;
-        $number = $name === 'page_cache' ? 2 : 1;
+        $number = (int) $databases[$name === 'page_cache' ? 1 : 0];
         if (isset($options['remote_backend_options'])) {
             $options['remote_backend_options'] = $redis($options['remote_backend_options'], 'server', $number);
             $options['local_backend_options'] = ['cache_dir' => __DIR__ . '/cache/']
@@ -99,7 +100,7 @@ if (get_cfg_var('plait.auto_prepend_file')) {
         'lock' => ['provider' => 'db'],
         // Cron starts consumers in the background. One that waits for messages would outlive the site.
         'queue' => ['consumers_wait_for_messages' => 0] + ($settings['queue'] ?? []),
-        'http_cache_hosts' => array_map($cdn, array_filter(explode(',', (string) getenv('CDN_URLS')))),
+        'http_cache_hosts' => array_map($cdn, array_filter(explode(',', (string) getenv('PLAIT_PURGE_URLS')))),
     ];
     $queue = (string) getenv('AMQP_URL');
     if ($queue !== '') {

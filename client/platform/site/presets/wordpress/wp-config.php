@@ -24,5 +24,11 @@ define('DISALLOW_FILE_MODS', true);
 define('DISABLE_WP_CRON', true);
 define('WP_HTTP_BLOCK_EXTERNAL', true);
 
+// Until Plait has installed WordPress, this page would let any visitor become its administrator.
+if (basename((string) ($_SERVER['SCRIPT_FILENAME'] ?? '')) === 'install.php') {
+    http_response_code(404);
+    exit;
+}
+
 defined('ABSPATH') || define('ABSPATH', __DIR__ . '/');
 require_once __DIR__ . '/wp-settings.php';

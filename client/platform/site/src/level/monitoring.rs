@@ -1,13 +1,14 @@
 //! Prometheus, Jaeger, and the collector that sends them the traces.
 //!
 //! Jaeger has no passwords. So both servers answer only a client with the site's certificate, and the unit `network`
-//! shows their pages behind the site's password.
+//! shows their pages behind the site's password. Jaeger's other ports can't ask for a certificate, and admit only the owner.
 
 use super::{Planner, Role, Unit};
 use crate::layout::{Host, Layout, port};
 use crate::machine::{WEB_MAX, WebNode};
 use plait_control::fail::{Fail, Res};
 use plait_control::home;
+use plait_control::supervise::plan::Check;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::json;
 
@@ -21,6 +22,8 @@ const JAEGER_ADDRESSES: [&str; 7] = [
     "admin.http.host-port",
     "http-server.host-port",
 ];
+/// The place of the port for health checks in [`JAEGER_ADDRESSES`].
+const JAEGER_ADMIN: usize = 5;
 const JAEGER_AGENTS: [&str; 3] = ["jaeger-binary", "jaeger-compact", "zipkin-compact"];
 
 /// Makes an authority, and one certificate with its key for the servers and their client, unless they exist.
@@ -66,7 +69,7 @@ pub fn prometheus(planner: &Planner<'_>) -> Unit {
         .live_file("web-nodes.json", format!("{web_nodes:#}\n"))
 }
 
-fn jaeger(planner: &Planner<'_>) -> Unit {
+fn jaeger(planner: &Planner<'_>) -> Res<Unit> {
     let at = |place: usize| planner.layout.at(Host::Monitoring, port::JAEGER + place as u16);
     let mut words = vec!["--memory.max-traces=10000".to_owned(), "--log-level=warn".to_owned()];
     // Newer releases have no agent, and refuse its options. An agent that gets none would listen on all addresses.
@@ -86,9 +89,12 @@ fn jaeger(planner: &Planner<'_>) -> Unit {
         words.extend(settings.map(|setting| format!("--{server}.tls.{setting}")));
     }
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
-    planner
+    let mut unit = planner
         .unit(Role::Jaeger, "jaeger", None, &planner.tools["jaeger-all-in-one"], &words)
-        .listening((0..addresses.len()).map(at).collect())
+        .listening((0..addresses.len()).map(at).collect());
+    // The relay accepts connections before Jaeger does.
+    unit.program.check = Check::Http(at(JAEGER_ADMIN), "/".to_owned());
+    unit.enclosed(planner, Vec::new())
 }
 
 pub fn units(planner: &Planner<'_>) -> Res<[Unit; 3]> {
@@ -96,5 +102,5 @@ pub fn units(planner: &Planner<'_>) -> Res<[Unit; 3]> {
     let mut traces = planner.own_unit(Role::Traces, "traces", None, &["traces"])?;
     traces.program.digest =
         format!("{:?} {} {WEB_MAX}", planner.layout.site.otlp, planner.layout.block.base());
-    Ok([prometheus(planner), jaeger(planner), traces])
+    Ok([prometheus(planner), jaeger(planner)?, traces])
 }

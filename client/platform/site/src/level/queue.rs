@@ -2,17 +2,18 @@
 
 use super::{Planner, Role, Unit};
 use crate::layout::{Host, port};
+use plait_control::fail::Res;
 use plait_control::slot::Slot;
 use serde_json::json;
 
-pub fn epmd(planner: &Planner<'_>) -> Unit {
+pub fn epmd(planner: &Planner<'_>) -> Res<Unit> {
     let address = planner.layout.at(Host::Front, port::EPMD);
     let words = ["-address", "127.0.0.1", "-port", &address.port().to_string()];
     let mut unit =
         planner.unit(Role::Epmd, "epmd", None, &planner.tools["epmd"], &words).listening(vec![address]);
     unit.program.spared =
         Some("on separate machines, each server of the queue would have its own".to_owned());
-    unit
+    unit.enclosed(planner, Vec::new())
 }
 
 pub fn rabbitmq(planner: &Planner<'_>, slot: Slot) -> Unit {

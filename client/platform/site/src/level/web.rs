@@ -36,11 +36,10 @@ pub fn nginx(planner: &Planner<'_>, machine: Machine) -> Res<Unit> {
 fn with_application(planner: &Planner<'_>, machine: Machine, mut unit: Unit) -> Unit {
     unit.program.environment.extend(variables::on(planner.layout, machine));
     unit.program.digest = planner.code.to_owned();
-    if let Some(words) = variables::launcher(planner.layout) {
-        let program = std::mem::replace(&mut unit.program.program, "/bin/sh".into()).display().to_string();
-        unit.program.arguments.splice(..0, words.map(str::to_owned).into_iter().chain([program]));
+    match variables::launcher(planner.layout) {
+        Some(words) => unit.through(["/bin/sh"].into_iter().chain(words)),
+        None => unit,
     }
-    unit
 }
 
 pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
@@ -62,14 +61,15 @@ pub fn php(planner: &Planner<'_>, machine: Machine) -> Unit {
     if let Some(cloud) = site.cloud() {
         unit.program.digest += &cloud.php_ini;
     }
-    // Magento's second level of cache belongs to one machine.
-    unit.directories.extend((site.application.kind() == Kind::Magento).then_some("cache"));
-    match site.application.kind() {
-        Kind::Magento => unit
-            .file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
-            .file("ece-tools.php", include_str!("../../presets/magento/ece-tools.php").to_owned()),
-        _ => unit,
+    if site.application.kind() != Kind::Magento {
+        return unit;
     }
+
+    // Magento's second level of cache belongs to one machine. Hooks have `bin` first in their PATH.
+    unit.directories.extend(["cache", "bin"]);
+    unit.file("magento.php", include_str!("../../presets/magento/prepend.php").to_owned())
+        .file("ece-tools.php", include_str!("../../presets/magento/ece-tools.php").to_owned())
+        .file("bin/pgrep", include_str!("../../presets/magento/pgrep").to_owned())
 }
 
 pub fn tinyproxy(planner: &Planner<'_>, slot: Slot) -> Unit {

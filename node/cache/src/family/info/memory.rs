@@ -77,6 +77,9 @@ pub(super) fn info(cx: &mut Cx, out: &mut String) -> Result {
     let libraries = libraries.len();
     let config = &cx.server.config;
     let data = used.total - used.overhead;
+    // CONFIG GET can't tell a default from the same value that somebody has chosen.
+    let set = cx.cache.keyspace().settings(crate::config::PREFIX);
+    let set: Vec<_> = set.map(|(name, _)| String::from_utf8_lossy(name)).collect();
     lines!(out,
         "used_memory": used.total,
         "used_memory_human": human(used.total),
@@ -100,6 +103,7 @@ pub(super) fn info(cx: &mut Cx, out: &mut String) -> Result {
         "maxmemory_human": human(cx.server.memory_bound()),
         "maxmemory_policy": config.text("maxmemory-policy"),
         "maxmemory_async_policy": config.async_policy(),
+        "config_set": set.join(","),
         "mem_fragmentation_ratio": format_args!("{:.2}", used.fragmentation()),
         "mem_fragmentation_bytes": used.resident - used.total,
         "mem_not_counted_for_evict": 0,
