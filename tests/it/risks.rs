@@ -81,5 +81,14 @@ fn a_dump_needs_no_cluster_and_a_damaged_one_is_refused() {
     for bytes in [&packed[..packed.len() - 9], b"PK\x03\x04", b"id;name\n1;a\n"] {
         assert_eq!(judged(bytes).code, Some(2));
     }
+
+    let cut = "-- MariaDB dump 10.19  Distrib 10.11.19-MariaDB\nCREATE TABLE t (a INT KEY);\n";
+    let whole = format!("{cut}-- Dump completed on 2026-01-01\n");
+    for (text, code, verdict) in
+        [(cut, 3, "unknown"), (&whole, 0, "clear"), (&format!("{whole}{cut}"), 3, "unknown")]
+    {
+        let ran = judged(text.as_bytes());
+        assert!(ran.code == Some(code) && ran.json()["verdict"] == verdict, "{ran}");
+    }
     assert_eq!([judged(b"").code, judged(b"CREATE TABLE t (a INT KEY)").code], [Some(3), Some(0)]);
 }

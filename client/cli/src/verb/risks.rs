@@ -86,7 +86,7 @@ fn read(path: &Path) -> Res<Dump> {
             .next("correct the file, or make the dump again")
     };
     let (mut lines, mut splitter, mut dump) = (Lines::new(open(path)?), Splitter::default(), Dump::default());
-    let mut take = |item: Item| {
+    let take = |dump: &mut Dump, item: Item| {
         let Statement { line, bytes } = item.into_statement().map_err(|error| unclear(error.to_string()))?;
         dump.statement(&bytes)
             .map_err(|why| unclear(format!("the statement in line {line} can't be read: {why}")))
@@ -96,11 +96,18 @@ fn read(path: &Path) -> Res<Dump> {
     while let Some(line) = lines.next().map_err(damaged)? {
         let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
         let is_warning = !splitter.is_inside() && WARNINGS.iter().any(|warning| text.starts_with(warning));
+        if !splitter.is_inside() {
+            dump.outer_line(text);
+        }
+
         let split = splitter.line(if is_warning { b"\n" } else { line }, &mut statements);
-        statements.drain(..).try_for_each(&mut take)?;
+        statements.drain(..).try_for_each(|item| take(&mut dump, item))?;
         split.map_err(|error| unclear(error.to_string()))?;
     }
-    splitter.end().map_err(|error| unclear(error.to_string()))?.map_or(Ok(()), take)?;
+    splitter
+        .end()
+        .map_err(|error| unclear(error.to_string()))?
+        .map_or(Ok(()), |item| take(&mut dump, item))?;
     Ok(dump)
 }
 

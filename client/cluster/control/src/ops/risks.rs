@@ -184,7 +184,7 @@ impl Evidence {
         let (verdict, found) = match (risks.len(), self.gaps.is_empty()) {
             (0, true) => (Verdict::Clear, "No risk".to_owned()),
             (0, false) => {
-                (Verdict::Unknown, "Unknown: a part could not be read. There is no risk".to_owned())
+                (Verdict::Unknown, "Unknown: a part could not be checked. Nothing was found".to_owned())
             }
             (n, _) => (Verdict::Risky, counted(n as u64, "risk")),
         };
@@ -224,7 +224,7 @@ impl Evidence {
         match states.services.sql.compare(ctx, &states).await? {
             Comparison::Equal(_) => {}
             Comparison::Open(why) => {
-                self.notes.push(format!("Not checked: whether the nodes have the same rows ({why})."))
+                self.gaps.push(format!("Not checked: whether the nodes have the same rows ({why})."))
             }
             Comparison::Differ(finding, _) => {
                 self.others.push(Risk::new(Rule::Engine, None, 0, finding.found))
@@ -354,9 +354,11 @@ pub async fn of_cluster(ctx: &Context, ignore: &[Ignore]) -> Res<Report> {
             Ok((collected, setting)) => {
                 evidence.watched_since_us.insert(slot.to_string(), collected.since_us);
                 evidence.statements.push(collected);
-                let note =
-                    |setting| format!("{slot} has {setting}, so it loses updates and does not notice them.");
-                evidence.notes.extend(setting.map(note));
+
+                let is_wanted = !ignore.iter().any(|it| it.covers(Rule::LostUpdate, None));
+                evidence.gaps.extend(setting.filter(|_| is_wanted).map(|setting| {
+                    format!("{slot} has {setting}, so it loses updates and does not notice them. Accept that with --ignore lost-update.")
+                }));
             }
             Err(why) => evidence.gaps.push(format!("{why} Its statements and declared engines are missing.")),
         }

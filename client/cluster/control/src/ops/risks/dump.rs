@@ -11,7 +11,7 @@ use super::{Evidence, Ignore, Report, Rule};
 use definition::Definition;
 use plait_base::risk::{Collected, Sighting};
 use plait_base::shape::{READ_BYTES_MAX, outline};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use words::Words;
 
 /// Maximum number of tables.
@@ -32,12 +32,25 @@ pub struct Dump {
     default_engine: Option<String>,
     /// True if the file has the header that dump programs write.
     has_header: bool,
+    /// Number of dumps whose first comment has come, and not their last.
+    open_dumps: u32,
+    /// The variables in which a header has saved a setting, and from which no later statement has restored it.
+    saved_settings: BTreeSet<String>,
     statements: Collected,
     /// The beginning of the current statement.
     text: String,
 }
 
 impl Dump {
+    /// Takes a line between two statements. `mariadb-dump` and `mysqldump` mark the first and the last with a comment.
+    pub fn outer_line(&mut self, line: &[u8]) {
+        if line.starts_with(b"-- MariaDB dump ") || line.starts_with(b"-- MySQL dump ") {
+            self.open_dumps += 1;
+        } else if line.starts_with(b"-- Dump completed") {
+            self.open_dumps = self.open_dumps.saturating_sub(1);
+        }
+    }
+
     /// Takes the next statement. An error says what is wrong with it.
     pub fn statement(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.text = String::from_utf8_lossy(&bytes[..bytes.len().min(READ_BYTES_MAX + 1)]).into_owned();
@@ -76,7 +89,14 @@ impl Dump {
     pub fn report(self, ignore: &[Ignore]) -> Report {
         let tables = self.tables.into_iter().map(|(name, definition)| definition.table(name));
         let tables: Vec<_> = tables.filter(|table| table.is_the_users()).collect();
-        let gaps = Vec::from_iter(tables.is_empty().then(|| "The file defines no table.".to_owned()));
+        let mut gaps = Vec::from_iter(tables.is_empty().then(|| "The file defines no table.".to_owned()));
+        if self.open_dumps > 0 || !self.saved_settings.is_empty() {
+            gaps.push(
+                "The dump lacks its last lines, so it was cut off, and tables may be missing. Make it again."
+                    .into(),
+            );
+        }
+
         let notes = vec![
             "A dump does not show what the application does: its locks, conflicts and large writes.".into(),
 "Not checked: SQL in texts, as for PREPARE; the keys of tables that programs make; and whether MariaDB knows each type and function.".into(),
@@ -218,7 +238,15 @@ impl Dump {
     fn set(&mut self, mut words: Words<'_>) {
         while let Some(word) = words.next() {
             match &*word.keyword() {
-                "OLD_CHARACTER_SET_CLIENT" | "OLD_UNIQUE_CHECKS" => self.has_header = true,
+                // A dump restores these settings at its end, even if it has no comments.
+                name @ ("OLD_CHARACTER_SET_CLIENT" | "OLD_UNIQUE_CHECKS") => {
+                    self.has_header = true;
+                    if words.at("=") {
+                        self.saved_settings.insert(name.to_owned());
+                    } else {
+                        self.saved_settings.remove(name);
+                    }
+                }
                 "DEFAULT_STORAGE_ENGINE" | "STORAGE_ENGINE" if words.eat("=") => {
                     self.default_engine =
                         words.name().ok().filter(|name| !name.eq_ignore_ascii_case("DEFAULT"));

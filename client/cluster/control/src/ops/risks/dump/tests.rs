@@ -37,6 +37,7 @@ UNLOCK TABLES;
 /*!50001 CREATE ALGORITHM=UNDEFINED */ /*!50001 VIEW `v` AS select 1 AS `id` */;
 CREATE TABLE plait_ready (a INT);
 CREATE TABLE mysql.db (a INT) ENGINE=Aria;
+/*!40014 SET UNIQUE_CHECKS=@OLD_UNIQUE_CHECKS */;
 ";
 
 const PHPMYADMIN: &str = "/*!40101 SET @OLD_CHARACTER_SET_CLIENT=@@CHARACTER_SET_CLIENT */;
@@ -44,7 +45,8 @@ CREATE TABLE `t` (`id` tinyint(4) NOT NULL, `a` text) ENGINE=InnoDB;
 INSERT INTO `t` (`id`, `a`) VALUES (1, 'x');
 ALTER TABLE `t` ADD PRIMARY KEY (`id`), ADD KEY `a` (`a`(5));
 ALTER TABLE `t` MODIFY `id` tinyint(4) NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=2;
-COMMIT;";
+COMMIT;
+/*!40101 SET CHARACTER_SET_CLIENT=@OLD_CHARACTER_SET_CLIENT */;";
 
 #[test]
 fn a_clean_dump_has_no_risk() {
@@ -112,9 +114,13 @@ fn a_file_that_is_no_whole_dump_is_never_clear() {
         assert!(read(script).is_err(), "{script}");
     }
     assert_eq!(read("-- empty\nSET a = 1").unwrap().report(&[]).verdict, Verdict::Unknown);
-    // A dump that is cut anywhere is refused or read, without a panic.
-    let refused = (0..MARIADB.len()).filter(|end| read(&MARIADB[..*end]).is_err()).count();
-    assert!(refused > MARIADB.len() / 2);
+
+    for dump in [MARIADB, PHPMYADMIN] {
+        for end in 0..dump.rfind('@').unwrap() {
+            let verdict = read(&dump[..end]).map(|cut| cut.report(&[]).verdict);
+            assert_ne!(verdict, Ok(Verdict::Clear), "{}", &dump[..end]);
+        }
+    }
 }
 
 #[test]
