@@ -15,6 +15,7 @@ set -euo pipefail
 DIR=${PEER_DIR:?say where its data may go: PEER_DIR=DIRECTORY}
 BASE=${PEER_BASE:-24300}
 FLUSH=${PEER_FLUSH:-0}
+MARK=.plait-peer
 START_MAX_S=120
 STOP_MAX_S=60
 
@@ -97,6 +98,7 @@ up() {
     # Nothing is measured across a restart, so old data has no worth, and an orderly start of it is Galera's business.
     [ ! -e "$DIR" ] || remove
     mkdir -p "$DIR/n1"
+    touch "$DIR/$MARK"
     own "$DIR" "$DIR/n1"
     # shellcheck disable=SC2046
     TMPDIR="$DIR/n1" mariadb-install-db --no-defaults $(as_user) --datadir="$DIR/n1" --auth-root-authentication-method=normal \
@@ -122,7 +124,7 @@ down() {
 # Removes the directory only if it is one of ours.
 remove() {
     [ -e "$DIR" ] || return 0
-    [ -e "$DIR/install.log" ] || [ -z "$(ls -A "$DIR")" ] || fail "$DIR was not made by this script; it is left alone" 7
+    [ -e "$DIR/$MARK" ] || [ -z "$(ls -A "$DIR")" ] || fail "$DIR was not made by this script; it is left alone" 7
     rm -rf "$DIR"
 }
 

@@ -370,6 +370,11 @@ fn commands_copy_files_to_and_from_the_cluster() {
     files(&["--node", "n3", "get", "var/b", back]).ok();
     assert_eq!(fs::read(back).unwrap(), bytes);
 
+    // Only a file that the user names is replaced.
+    fs::write(cluster.home.join("b"), "mine").unwrap();
+    files(&["get", "var/b", cluster.home.to_str().unwrap()]).refused(7);
+    assert_eq!(fs::read(cluster.home.join("b")).unwrap(), b"mine");
+
     // A link, a private mode and a pipe stay what they are.
     let (link, pipe) = (cluster.home.join("link"), cluster.home.join("pipe"));
     std::os::unix::fs::symlink(back, &link).unwrap();

@@ -108,6 +108,39 @@ fn what_was_due_is_accounted_for_while_nodes_are_killed() {
 }
 
 #[test]
+fn a_fault_that_is_not_made_is_no_valid_verdict_and_a_users_files_stay() {
+    let cluster = Cluster::up("live-out");
+    let out = cluster.home.join("out");
+    let briefly = |faults: &str| {
+        live(
+            &cluster,
+            &["--faults", faults, "--for", "500ms", "--json", "--out", out.to_str().expect("ASCII")],
+        )
+    };
+
+    std::fs::create_dir(&out).expect("a directory");
+    for name in ["history.jsonl", "events.jsonl", "verdict.json", "report.html", "plan.json"] {
+        std::fs::write(out.join(name), "mine").expect("a file");
+        assert_eq!(briefly("none").code, Some(7), "{name}");
+        assert_eq!(std::fs::read(out.join(name)).expect("it stays"), b"mine");
+        std::fs::remove_file(out.join(name)).expect("it stays");
+    }
+
+    // The second trial replaces the files of the first. Its time ends before its first fault.
+    for (faults, code, verdict) in [("none", 0, "valid"), ("kill", 3, "unknown")] {
+        let ran = briefly(faults);
+        let saved: Value =
+            serde_json::from_slice(&std::fs::read(out.join("verdict.json")).expect("a file")).expect("JSON");
+        assert_eq!(ran.code, Some(code), "{ran}");
+        assert_eq!(
+            [&ran.json()["verdict"], &ran.json()["workloads"][0]["verdict"], &saved["verdict"]],
+            [verdict; 3]
+        );
+    }
+    cluster.down();
+}
+
+#[test]
 fn what_can_not_be_run_is_refused_with_what_to_do() {
     let empty = std::env::temp_dir().join(format!("plait-{}-no-cluster", std::process::id()));
     let chaos = |words: &[&str]| {

@@ -47,6 +47,22 @@ fn every_trial_leaves_the_same_files_and_counts_each_request_once() {
     cluster.down();
 }
 
+#[test]
+fn a_probe_that_finds_a_lost_update_fails() {
+    let mut cluster = Cluster::new("probe");
+    cluster.set("galera_compat", "on");
+    cluster.start();
+
+    let ran = cluster.plait(&["probe", "cashiers", "--tries", "1", "--json"]);
+    assert!(ran.code == Some(1) && ran.json()["verdict"] == "invalid", "{ran}");
+
+    // These nodes can't notice a lost update, so they can't rule one out.
+    cluster.plait(&["sql", "-e", "CREATE TABLE t (id INT PRIMARY KEY)"]).ok();
+    let ran = cluster.plait(&["risks", "--json"]);
+    assert!(ran.code == Some(3) && ran.out.contains("--ignore lost-update"), "{ran}");
+    cluster.down();
+}
+
 fn a_hangup_ends_no_load_under_nohup(cluster: &Cluster) {
     let mut nohup = Command::new("nohup");
     nohup.arg(binary("plait")).args("load bank --for 1h --json --progress json --name t".split(' '));

@@ -19,9 +19,10 @@ const MAY_USE_LINUX: [&str; 10] = [
     "vendor/",
 ];
 
-const OF_LINUX: [&str; 19] = [
+const OF_LINUX: [&str; 20] = [
     "\"/proc",
     "\"/sys/",
+    "\"/dev/full",
     "\"/dev/shm",
     "os::linux",
     "target_os = \"linux\"",

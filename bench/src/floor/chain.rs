@@ -38,7 +38,7 @@ impl Log {
     /// Creates the file and fills it, as a node does, so that no later sync waits for the file system's journal.
     fn create(dir: &Path) -> io::Result<Log> {
         let path = dir.join(format!("floor-{}", std::process::id()));
-        let mut plain = File::create(&path)?;
+        let mut plain = File::create_new(&path)?;
         let through_cache = |_| File::options().write(true).custom_flags(libc::O_DSYNC).open(&path);
         let file = plait_system::file::open_direct(&path, libc::O_DSYNC).or_else(through_cache);
         fs::remove_file(&path)?;
@@ -198,9 +198,10 @@ mod tests {
     fn a_failed_write_ends_the_run_with_its_error() {
         for at in 0..2 {
             let mut chain = chain("failed");
-            chain.logs[at].file = File::options().write(true).open("/dev/full").unwrap();
+            // A file that is open only for reading refuses each write, on every system.
+            chain.logs[at].file = File::open("/dev/null").unwrap();
             let error = chain.run(Duration::ZERO).err().expect("no commit without both logs");
-            assert_eq!(error.kind(), io::ErrorKind::StorageFull);
+            assert_eq!(error.raw_os_error(), Some(libc::EBADF));
         }
     }
 }

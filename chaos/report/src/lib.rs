@@ -13,7 +13,7 @@ mod sweep;
 pub use comparison::{Part, comparison};
 pub use directory::of_directory;
 pub use history::{anomalies_of, ms, operations_of};
-pub use page::page;
+pub use page::{is_page, page};
 
 pub const SCHEMA: &str = "plait.report/1";
 /// Stands for the node in a history if the client can't know it.

@@ -44,6 +44,12 @@ const SCRIPTS: [&str; 7] = [
     include_str!("page/page.js"),
 ];
 
+/// True for the text of a [`page`], of this release or an earlier one.
+pub fn is_page(text: &str) -> bool {
+    let marks = ["<a class=\"skip\" href=\"#operations\">", "<p class=\"kicker\">A sweep on "];
+    text.starts_with("<!doctype html>") && marks.iter().any(|mark| text.contains(mark))
+}
+
 /// Makes the page from data in the form `plait.report/1`. Any field may be missing.
 pub fn page(data: &Value) -> String {
     if data["sweep"].is_object() {

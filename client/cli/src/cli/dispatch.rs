@@ -22,7 +22,7 @@ pub(super) async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
             verb::node::wipe(ctx, &nodes.0, i_accept_data_loss).await?
         }
         Verb::Explain { since, faults } => verb::explain::run_with_health(ctx, since, faults).await?,
-        Verb::Probe(verb) => verb::probe::run(ctx, &verb).await?,
+        Verb::Probe(verb) => return verb::probe::run(ctx, &verb).await,
         Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,

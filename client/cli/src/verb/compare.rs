@@ -3,9 +3,10 @@
 use crate::cli::{Cli, Ctx};
 use crate::say;
 use clap::{Args, Parser};
-use plait_control::fail::{Code, Fail, Res};
+use plait_control::fail::{Fail, Res};
 use plait_control::home::Place;
 use plait_control::real;
+use plait_trial::Verdict;
 use plait_trial::compare::{self, Options, SIDES, table};
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -90,8 +91,10 @@ pub async fn run(ctx: &Ctx, args: CompareArgs) -> Res<ExitCode> {
     }
     let pairs: Value =
         compared.pairs.iter().map(|[ours, real]| json!({ SIDES[0]: ours, SIDES[1]: real })).collect();
-    let document =
-        json!({ "trial": options.trial, "workloads": pairs, "report": compared.report.to_string_lossy() });
+    let verdict = worst(&compared.pairs);
+    let document = json!({
+        "trial": options.trial, "verdict": verdict.word(), "workloads": pairs, "report": compared.report.to_string_lossy(),
+    });
     ctx.say.result("compare", document, || {
         let one = |pair: &[Value; 2]| {
             let sentence = |(side, it): (&str, &Value)| {
@@ -107,10 +110,19 @@ pub async fn run(ctx: &Ctx, args: CompareArgs) -> Res<ExitCode> {
             compared.report.display()
         )
     });
-    let any = |word: &str| compared.pairs.iter().flatten().any(|verdict| verdict["verdict"] == word);
-    let code =
-        [("invalid", Code::Invalid), ("unknown", Code::Unknown)].into_iter().find(|(word, _)| any(word));
-    Ok(code.map_or(ExitCode::SUCCESS, |(_, code)| ExitCode::from(code as u8)))
+    Ok(super::trial::exit_code(&verdict))
+}
+
+/// The verdict of the worst side.
+fn worst(pairs: &[[Value; 2]]) -> Verdict {
+    let mut verdict = Verdict::default();
+    verdict.doubts.extend(pairs.is_empty().then(|| "no workload has run".to_owned()));
+    for side in pairs.iter().flatten().filter(|side| side["verdict"] != "valid") {
+        let reasons =
+            if side["verdict"] == "invalid" { &mut verdict.violations } else { &mut verdict.doubts };
+        reasons.push(side["sentence"].as_str().unwrap_or_default().to_owned());
+    }
+    verdict
 }
 
 #[test]
@@ -127,6 +139,6 @@ fn only_a_sound_trial_is_run() {
         "load shop --detach",
         "chaos live --target=x",
     ] {
-        assert_eq!(check(bad).expect_err(bad).code, Code::Usage);
+        assert_eq!(check(bad).expect_err(bad).code, plait_control::fail::Code::Usage);
     }
 }

@@ -32,7 +32,7 @@ pub enum FilesVerb {
     /// Copy a shared file to this machine
     Get {
         from: String,
-        /// A file or directory [default: the present directory]
+        /// A file, which is replaced, or a directory, in which none is replaced [default: the present directory]
         to: Option<PathBuf>,
     },
     /// Give a file or directory another name

@@ -8,6 +8,7 @@ use plait_control::fail::Res;
 use plait_control::faults;
 use plait_control::slot::Slot;
 use plait_trial::preset::probe;
+use std::process::ExitCode;
 use std::time::Duration;
 
 #[derive(Debug, Subcommand)]
@@ -38,8 +39,7 @@ pub enum ProbeVerb {
     },
 }
 
-/// The exit code does not depend on the verdict, because a weaker mode breaks its promise on purpose.
-pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<()> {
+pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<ExitCode> {
     let control = ctx.control();
     let (ended, own) = match *verb {
         ProbeVerb::Reads { write, read, rounds } => {
@@ -59,7 +59,5 @@ pub async fn run(ctx: &Ctx, verb: &ProbeVerb) -> Res<()> {
             (ended, Own::table(&["database", "acknowledged", "unknown", "the counter shows", "lost"], rows))
         }
     };
-    // Labs use probes to break guarantees, so the verdict does not set the exit code.
-    let _ = trial::show(&ctx.say, "probe", &ended, own);
-    Ok(())
+    Ok(trial::show(&ctx.say, "probe", &ended, own))
 }

@@ -29,7 +29,11 @@ impl Own {
 /// Prints the result, and returns the verdict's exit code.
 pub fn show(say: &Say, verb: &str, ended: &Ended, own: Own) -> ExitCode {
     say.result(verb, ended.document.clone(), || text(say, ended, own));
-    ended.verdict.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8))
+    exit_code(&ended.verdict)
+}
+
+pub fn exit_code(verdict: &Verdict) -> ExitCode {
+    verdict.code().map_or(ExitCode::SUCCESS, |code| ExitCode::from(code as u8))
 }
 
 /// The line that tells what a drill can't show.
@@ -49,7 +53,7 @@ pub fn pause(span: std::time::Duration, cause: Option<&String>) -> String {
 }
 
 /// The verdict with its first reason, and a line for each further one.
-pub(crate) fn verdict(say: &Say, verdict: &Verdict) -> String {
+pub fn verdict(say: &Say, verdict: &Verdict) -> String {
     let mut text = match verdict.code() {
         None => say.good(&format!("{} Valid: {}.", say.tick(), verdict.sentence())),
         Some(Code::Invalid) => say.bad(&format!("{} Invalid: {}.", say.cross(), verdict.sentence())),

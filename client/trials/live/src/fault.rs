@@ -239,7 +239,8 @@ pub fn draw(seed: u64, words: &[String], every: Duration, span: Duration) -> Res
     }
     for id in 0.. {
         let mut draws = Draws::new(seed, "live-fault", u64::from(id));
-        let word = draws.pick(words).clone();
+        // The kinds take turns, so that each is tried before any is tried twice.
+        let word = words[(seed.wrapping_add(id.into()) % words.len() as u64) as usize].clone();
         let at_ms = u64::from(id) * every_ms + every_ms * draws.between(100, 300) / 1_000;
         let until_ms = at_ms + every_ms * draws.between(200, 450) / 1_000;
         if until_ms > span.as_millis() as u64 {

@@ -25,8 +25,6 @@ pub struct Judged {
     pub ended: Ended,
     /// Faults that were left out or refused, crashes that no fault has caused, and steps that failed.
     pub notes: Vec<String>,
-    /// True if a wait has reached its deadline.
-    pub timed_out: bool,
 }
 
 pub struct One<'a> {
@@ -58,6 +56,25 @@ fn judge(history: &[u8], name: &str, model: &str) -> (Verdict, String, Value) {
         .extend((valid == Valid::No).then(|| format!("{name} breaks the guarantees of {model}: {why}")));
     verdict.doubts.extend((valid == Valid::Unknown).then(|| why.clone()));
     (verdict, why, judged.map_or(Value::Null, |judged| judged.json()))
+}
+
+/// Describes the faults that were asked for, and not made.
+fn untried(asked: &Faults, strikes: &[Strike], left_out: &[LeftOut]) -> Option<String> {
+    let missed = strikes.iter().filter(|strike| strike.begun.is_none()).count() + left_out.len();
+    if missed > 0 {
+        let all = text::counted((strikes.len() + left_out.len()) as u64, "fault");
+        return Some(format!("{missed} of {all} could not be made"));
+    }
+
+    let Faults::Drawn { words, are_named, .. } = asked else { return None };
+    let wanted = if *are_named { words.len() } else { 1 };
+    (strikes.len() < wanted).then(|| {
+        let made = text::counted(strikes.len() as u64, "fault");
+        format!(
+            "the time was too short for {}, with only {made}; raise --for, or lower --every",
+            words.join(", ")
+        )
+    })
 }
 
 impl One<'_> {
@@ -114,6 +131,7 @@ impl One<'_> {
                 dir_name,
                 processes,
                 out,
+                own_files: vec!["plan.json".to_owned()],
                 is_foreign: !self.is_ours(),
                 keeps_all: true,
                 ..Setup::default()
@@ -182,28 +200,35 @@ impl One<'_> {
         let (interrupted, ctx, ledger) =
             (self.ctx.is_cancelled(), &self.ctx.after_cancellation(), &trial.ledger);
         let step = ctx.step("check", "reading each node, and checking the history");
-        let (mut troubles, mut timed_out) = match self.repair(ctx, began_s).await {
-            Ok(found) => (found, false),
+        let mut unfinished = Vec::new();
+        let mut troubles = match self.repair(ctx, began_s).await {
+            Ok(found) => found,
             Err(fail) if fail.code == Code::Interrupted => {
                 return Err(fail.next("undo what is left: plait heal, plait up"));
             }
-            Err(fail) => (
-                vec![format!("the cluster did not recover after the faults: {}: {}", fail.what, fail.why)],
-                true,
-            ),
+            Err(fail) => {
+                unfinished.push(format!(
+                    "the cluster did not recover after the faults: {}: {}",
+                    fail.what, fail.why
+                ));
+                Vec::new()
+            }
         };
         ledger.note("healed", "all nodes");
         for (client, server) in (load.clients.end..).zip(&load.servers) {
             if let Err(why) = load.read(ctx, server, Some((ledger, client)), SETTLE_MAX).await? {
-                troubles.push(format!("{} gave no last read: {why}", server.name));
-                timed_out = true;
+                unfinished.push(format!("{} gave no last read: {why}", server.name));
             }
         }
+        troubles.extend(unfinished.clone());
+
         let (file, tally, history) = (trial.dir.join("history.jsonl"), ledger.tally(ALL), ledger.counts());
         let bytes = ledger.flush().1.map_err(std::io::Error::other).and_then(|()| std::fs::read(&file));
         let (mut verdict, why, judged) =
             judge(&bytes.map_err(|e| Fail::file("write", &file, &e))?, load.label, self.model());
-        verdict.weigh(&tally, 0);
+        verdict.weigh(&tally, 1);
+        verdict.doubts.extend(unfinished);
+        verdict.doubts.extend(untried(&options.faults, &strikes, &left_out));
         step.done("");
         let of_node = |name: &String| {
             let tally = ledger.tally(name);
@@ -224,6 +249,6 @@ impl One<'_> {
             left_out.iter().map(|one| format!("fault {} ({}) is left out: {}", one.id, one.kind, one.why));
         let notes =
             left_out.chain(strikes.into_iter().flat_map(|strike| strike.trouble)).chain(troubles).collect();
-        Ok(Judged { ended: trial.finish(SCHEMA, verdict, own)?, notes, timed_out })
+        Ok(Judged { ended: trial.finish(SCHEMA, verdict, own)?, notes })
     }
 }

@@ -22,7 +22,12 @@ const SPAN: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone)]
 pub enum Faults {
     None,
-    Drawn { words: Vec<String>, every: Duration },
+    /// `are_named` is false for the default kinds, of which a short run may lack some.
+    Drawn {
+        words: Vec<String>,
+        every: Duration,
+        are_named: bool,
+    },
     Plan(PathBuf),
 }
 
@@ -148,7 +153,7 @@ pub async fn run(ctx: &Context, options: &Options) -> Res<Vec<Judged>> {
         let mut all = Vec::new();
         for load in loads.iter().take_while(|_| !ctx.is_cancelled()) {
             let faults = match &options.faults {
-                Faults::Drawn { words, every } => fault::draw(load.seed, words, *every, span)?,
+                Faults::Drawn { words, every, .. } => fault::draw(load.seed, words, *every, span)?,
                 _ => plan.clone().unwrap_or_default(),
             };
             all.push(One { ctx, options, load, span }.run(faults).await?);

@@ -279,6 +279,15 @@ pub fn main() -> ExitCode {
     })
 }
 
+/// Prints a failure, and returns its exit code.
+pub(crate) fn refuse(fail: &plait_control::fail::Fail, json: bool) -> ExitCode {
+    if json {
+        println!("{}", fail.json());
+    }
+    eprintln!("plait-chaos: {fail}");
+    ExitCode::from(fail.code as u8)
+}
+
 fn print_usage_as_json(why: &str) {
     println!(
         "{}",
@@ -487,13 +496,23 @@ fn report_verb(
     out: Option<PathBuf>,
     json: bool,
 ) -> Answer {
+    let beside = match &path {
+        Some(dir) if dir.is_dir() => dir.join("report.html"),
+        Some(file) => file.with_extension("html"),
+        None => "report.html".into(),
+    };
+    if out.is_none()
+        && let Err(fail) = plait_trial::outputs::need_free(&beside, plait_report::is_page, "--out")
+    {
+        return Ok(refuse(&fail, json));
+    }
+
     if let Some(dir) = path.as_deref().filter(|path| path.is_dir()) {
         let data = plait_report::of_directory(dir).map_err(Usage)?;
-        write_report(&data, &out.unwrap_or_else(|| dir.join("report.html")), json)?;
+        write_report(&data, &out.unwrap_or(beside), json)?;
         return Ok(ExitCode::SUCCESS);
     }
     let command = again(seed, path.as_deref(), what);
-    let beside = path.as_ref().map_or("report.html".into(), |file| file.with_extension("html"));
     if let Some(file) = path.as_deref().filter(|file| file.is_file()) {
         let bytes = crate::check::read(file)?;
         if let Ok(data) = serde_json::from_slice::<serde_json::Value>(&bytes)

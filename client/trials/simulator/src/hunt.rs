@@ -199,12 +199,9 @@ pub fn hunt(hunt: &Hunt, as_json: bool) -> Result<Verdict, OurBug> {
                                 if let Some(dir) = &hunt.save {
                                     let file = dir.join(format!("{seed:06}.json"));
                                     let plan = Plan { commit: replay::commit(), ..plan };
-                                    let saved = std::fs::create_dir_all(dir)
-                                        .and_then(|()| std::fs::write(&file, plan.json()));
-                                    if let Err(why) = saved {
+                                    if let Err(fail) = replay::save(&plan, &file, "--save") {
                                         eprintln!(
-                                            "plait-chaos: the plan of seed {seed} was not saved: {}: {why}",
-                                            file.display()
+                                            "plait-chaos: the plan of seed {seed} was not saved: {fail}"
                                         );
                                     }
                                 }

@@ -4,10 +4,11 @@ use clap::Args;
 use plait_cli::say::{Color, Progress, Say};
 use plait_cli::verb::trial::{self, Own};
 use plait_control::context::Context;
-use plait_control::fail::{Code, Fail, Res};
+use plait_control::fail::{Fail, Res};
 use plait_control::home::{self, Place};
 use plait_live::{Faults, Judged, Options};
 use plait_load::{Choice, Isolation, Lock, Settings};
+use plait_trial::Verdict;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -128,6 +129,7 @@ impl LiveArgs {
             (None, Some(words)) if words == ["none"] => Faults::None,
             (None, None) if foreign => Faults::None,
             (None, words) => Faults::Drawn {
+                are_named: words.is_some(),
                 words: words.unwrap_or_else(|| FAULTS.map(str::to_owned).to_vec()),
                 every: self.every,
             },
@@ -171,9 +173,10 @@ pub(crate) fn block_on<T>(work: impl Future<Output = Res<T>>) -> Res<T> {
     result
 }
 
-fn run(args: LiveArgs, say: Say) -> Res<(u64, Vec<Judged>)> {
+fn run(args: LiveArgs, say: Say) -> Res<(Options, Vec<Judged>)> {
     let (ctx, options) = (args.context(say)?, args.options());
-    Ok((options.seed, block_on(plait_live::run(&ctx, &options))?))
+    let all = block_on(plait_live::run(&ctx, &options))?;
+    Ok((options, all))
 }
 
 /// The outage of each fault, for all servers together and for each.
@@ -198,32 +201,31 @@ fn own(one: &Judged) -> Own {
 /// The verdict on several workloads is the worst of theirs.
 pub fn live(args: LiveArgs, json: bool) -> ExitCode {
     let say = Say::new(Progress::Auto, Color::Auto, json);
-    let (seed, all) = match run(args, say) {
+    let (options, all) = match run(args, say) {
         Ok(ran) => ran,
-        Err(fail) => {
-            if json {
-                println!("{}", fail.json());
-            }
-            eprintln!("plait-chaos: {fail}");
-            return ExitCode::from(fail.code as u8);
-        }
+        Err(fail) => return crate::cli::refuse(&fail, json),
     };
-    let any = |code| all.iter().any(|one| one.ended.verdict.code() == Some(code));
-    let (word, exit) = match () {
-        () if any(Code::Invalid) => ("invalid", Code::Invalid as u8),
-        () if all.iter().any(|one| one.timed_out) => ("unknown", Code::TimedOut as u8),
-        () if any(Code::Unknown) || all.is_empty() => ("unknown", Code::Unknown as u8),
-        () => ("valid", 0),
-    };
-    let workloads: Vec<&Value> = all.iter().map(|one| &one.ended.document).collect();
-    match json {
-        true => println!(
-            "{:#}",
-            json!({ "schema": "plait.live/1", "verdict": word, "seed": seed, "workloads": workloads })
-        ),
-        false => all.iter().for_each(|one| println!("{}", trial::text(&say, &one.ended, own(one)))),
+
+    let skipped = &options.workloads[all.len()..];
+    let mut verdict = Verdict::default();
+    verdict.doubts.extend((!skipped.is_empty()).then(|| format!("{} did not run", skipped.join(", "))));
+    for one in &all {
+        verdict.violations.extend(one.ended.verdict.violations.clone());
+        verdict.doubts.extend(one.ended.verdict.doubts.clone());
     }
-    ExitCode::from(exit)
+
+    if json {
+        let workloads: Vec<&Value> = all.iter().map(|one| &one.ended.document).collect();
+        let document = json!({ "schema": "plait.live/1", "verdict": verdict.word(), "seed": options.seed, "workloads": workloads });
+        println!("{document:#}");
+    } else {
+        all.iter().for_each(|one| println!("{}", trial::text(&say, &one.ended, own(one))));
+        if options.workloads.len() > 1 {
+            verdict.kept = "each workload keeps its guarantees".to_owned();
+            println!("\nAll workloads together:\n{}", trial::verdict(&say, &verdict));
+        }
+    }
+    trial::exit_code(&verdict)
 }
 
 #[cfg(test)]

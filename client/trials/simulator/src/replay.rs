@@ -1,6 +1,7 @@
 //! `plait chaos replay` repeats a plan, or all plans that a hunt has saved in a directory.
 
 use crate::cli::{Usage, find_bug, line, read_plan};
+use plait_control::fail::Res;
 use plait_play::replay::run;
 use plait_world::plan::Plan;
 use plait_world::run::{OurBug, Verdict};
@@ -33,6 +34,12 @@ pub fn warn(plan: &Plan, file: &Path) {
             file.display()
         );
     }
+}
+
+/// Saves a plan under a name that Plait has chosen. It replaces only a plan that is as Plait writes it.
+pub fn save(plan: &Plan, file: &Path, option: &str) -> Res<()> {
+    let is_own = |text: &str| Plan::parse(text).is_ok_and(|old| old.json() == text);
+    plait_trial::outputs::write(file, &plan.json(), is_own, option)
 }
 
 /// Lists the plans in a directory, sorted by name.

@@ -5,6 +5,7 @@ use crate::progress::Progress;
 use crate::shrink::ddmin::ddmin;
 use plait_cli::say::wrap;
 use plait_control::text::{count, counted, quoted};
+use plait_explore::Finding;
 use plait_generate::{Checked, Draft, Failure, check};
 use plait_world::run::Verdict;
 use plait_world::zoo;
@@ -115,9 +116,9 @@ fn report(args: &Args, seed: u64, failure: &Failure, as_json: bool) -> Option<St
 
     let path = args.save.join(draft.name());
     let file = path.to_string_lossy().into_owned();
-    let saved = std::fs::create_dir_all(&args.save).and_then(|()| std::fs::write(&path, &failure.scenario));
-    if let Err(why) = saved {
-        eprintln!("plait-chaos: {file} is not saved: {why}. Use --save DIR.");
+    let is_own = |old: &str| old.starts_with(Finding::HEADING) || old == failure.scenario;
+    if let Err(fail) = plait_trial::outputs::write(&path, &failure.scenario, is_own, "--save") {
+        eprintln!("plait-chaos: the scenario is not saved: {fail}");
         return None;
     }
 

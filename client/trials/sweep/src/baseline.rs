@@ -366,6 +366,15 @@ impl Runner<'_> {
         {
             doubts.push("no read could be stale, because none came to the port for readers; send them to $PLAIT_SQL_READER".to_owned());
         }
+        for (is_asked, service, option) in [
+            (self.options.late_commits, Service::Sql, "--late-commits"),
+            (self.options.lost_writes, Service::Cache, "--lost-writes"),
+        ] {
+            let has_commit = baseline.requests.iter().any(|it| it.commits && it.service == service);
+            if is_asked && !has_commit && self.options.rubric.is_none() {
+                doubts.push(format!("{option} was not tried, because no such write came; leave it out, or connect as `plait env` says"));
+            }
+        }
 
         let may_write = |it: &Request, table: &str| {
             let is_unclear =

@@ -298,9 +298,10 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut
     }
 
     run.on_failure(&shell::EndCommands {})?;
+    let own_files = (1..=options.workers.len()).map(workers::log_name).collect();
     let trial = Trial::begin(
         ctx,
-        Setup { name: "sweep", processes: 2, out: options.out.clone(), ..Setup::default() },
+        Setup { name: "sweep", processes: 2, out: options.out.clone(), own_files, ..Setup::default() },
     )?;
     let mut runner = Runner::new(&trial, options, subject).await?;
     let examined = Box::pin(examine(run, &trial, &mut runner, ends)).await;
@@ -325,22 +326,21 @@ pub async fn sweep(ctx: &Context, options: &Options) -> Res<Swept> {
     })
     .await;
 
-    match (result, ended) {
-        (Some(swept), Ok(())) => Ok(swept),
+    let fail = match (result, ended) {
+        (Some(swept), Ok(())) => return Ok(swept),
         (Some(swept), Err(fail)) if swept.stop.is_some() => {
             ctx.note(&format!("{}: {}", fail.what, fail.why));
-            Ok(Swept { stop: Some(fail), ..swept })
+            return Ok(Swept { stop: Some(fail), ..swept });
         }
         (Some(swept), Err(fail)) => {
-            Err(fail.leaving(&format!("The report is in {}.", swept.ended.report.display())))
+            fail.leaving(&format!("The report is in {}.", swept.ended.report.display()))
         }
-        (None, ended) => {
-            let fail = ended.expect_err("steps that succeed leave a verdict");
-            if let Some(path) = &options.junit {
-                // The first failure is the one to tell.
-                let _ = home::write(path, &junit::of_failure(&fail, began.elapsed()));
-            }
-            Err(fail)
-        }
+        (None, ended) => ended.expect_err("steps that succeed leave a verdict"),
+    };
+
+    if let Some(path) = &options.junit {
+        // The first failure is the one to tell.
+        let _ = home::write(path, &junit::of_failure(&fail, began.elapsed()));
     }
+    Err(fail)
 }

@@ -46,10 +46,15 @@ async fn keep(shell: Shell, line: String, ended: watch::Sender<Option<Exit>>, st
     }
 }
 
+/// The file for the output of the worker with this number.
+pub(crate) fn log_name(number: usize) -> String {
+    format!("worker-{number}.log")
+}
+
 impl Worker {
     /// Its output is kept in the directory `logs`, if there is one.
     pub fn new(shell: &Shell, number: u8, line: &str, logs: Option<&Path>) -> Res<Worker> {
-        let log = logs.map(|dir| dir.join(format!("worker-{number}.log")));
+        let log = logs.map(|dir| dir.join(log_name(number.into())));
         log.iter().try_for_each(|path| home::write(path, ""))?;
 
         let (keeper, ended, connects) = Default::default();

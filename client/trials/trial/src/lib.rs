@@ -14,6 +14,7 @@ pub mod junit;
 mod ledger;
 mod load;
 mod orders;
+pub mod outputs;
 pub mod preset;
 pub mod schedule;
 mod server;

@@ -37,6 +37,8 @@ pub struct Setup {
     pub processes: usize,
     /// The directory. `None`: a new one among the cluster's runs.
     pub out: Option<PathBuf>,
+    /// The names of the files that it writes there, beside those of every trial.
+    pub own_files: Vec<String>,
     /// True if the servers are not those of the context's cluster.
     pub is_foreign: bool,
     /// True if the judge needs the whole history.
@@ -101,7 +103,7 @@ fn new_dir(runs: &Path, name: &str) -> Res<PathBuf> {
 
 /// Fails now, and not after the trial, if the copy of its report can't be written.
 pub fn check_out(path: &Path) -> Res<()> {
-    let is_new = !path.exists();
+    let is_new = path.symlink_metadata().is_err();
     std::fs::File::options().append(true).create(true).open(path).map_err(|e| {
         Fail::usage(format!("can't write the report to {}", path.display()), e.to_string())
             .next("name another --out")
@@ -117,12 +119,10 @@ impl Trial {
     /// Makes the directory, and starts the clock.
     pub fn begin(ctx: &Context, setup: Setup) -> Res<Trial> {
         let dir = match &setup.out {
-            Some(out) => out.clone(),
+            Some(out) => crate::outputs::take_directory(out, &setup.own_files).map(|()| out.clone())?,
             None => new_dir(&ctx.place.runs(), setup.dir_name.as_deref().unwrap_or(setup.name))?,
         };
-        let file =
-            std::fs::create_dir_all(&dir).and_then(|()| std::fs::File::create(dir.join("history.jsonl")));
-        let file = file.map_err(|e| {
+        let file = std::fs::File::create(dir.join("history.jsonl")).map_err(|e| {
             Fail::unfit(format!("can't write into {}", dir.display()), e.to_string())
                 .next("make room there, or choose another directory")
         })?;

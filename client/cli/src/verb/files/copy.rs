@@ -5,7 +5,7 @@
 use super::{Client, PIECE_BYTES, done, refused};
 use crate::cli::Ctx;
 use crate::say;
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::text::quoted;
 use plait_proto::files::v1 as wire;
 use std::io::{Read, Write};
@@ -104,6 +104,15 @@ pub(super) async fn get(ctx: &Ctx, client: &mut Client, from: &str, to: Option<&
     let mut path = to.unwrap_or(Path::new(".")).to_owned();
     if path.is_dir() {
         path.push(name);
+        if path.symlink_metadata().is_ok() {
+            let again = format!("files get {} {}", quoted(from), quoted(&path.to_string_lossy()));
+            return Err(Fail::new(
+                Code::Unsafe,
+                format!("{} is not replaced", path.display()),
+                "you have not named it",
+            )
+            .next(format!("to replace it: {}", ctx.command(&again))));
+        }
     }
     let failed =
         |error: std::io::Error| Fail::unfit(format!("can't write {}", path.display()), error.to_string());
@@ -116,8 +125,8 @@ pub(super) async fn get(ctx: &Ctx, client: &mut Client, from: &str, to: Option<&
         // The file is renamed only when it is complete, so a failure leaves an existing file unchanged.
         let target = path.canonicalize().unwrap_or_else(|_| path.clone());
         let part = target.with_file_name(format!(".plait-{}.part", std::process::id()));
+        let file = std::fs::File::create_new(&part).map_err(failed)?;
         let copied = async {
-            let file = std::fs::File::create(&part).map_err(failed)?;
             existing.map_or(Ok(()), |about| file.set_permissions(about.permissions())).map_err(failed)?;
             let size =
                 fetch(client, from, file.try_clone().map_err(failed)?, &part.display().to_string()).await?;

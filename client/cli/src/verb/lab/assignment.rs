@@ -18,6 +18,7 @@ use plait_control::text::quoted;
 use plait_labs::assignment::{self, Assignment, Check};
 use plait_labs::{Homework, Sitting, markup};
 use plait_sweep::{Finding, Options, Rubric, Rule, Swept, Transcript};
+use plait_trial::junit::{Problem, Test, suite};
 use plait_wire::mysql::split;
 use serde_json::json;
 use std::io::{ErrorKind, Write};
@@ -236,6 +237,7 @@ pub(super) async fn prepare(private: &Context, assignment: &Assignment, scale: u
         port_base: Some(ANY_BASE),
         timing_scale: Some(scale.max(TIMING_SCALE_MIN)),
         set: vec!["files.mount=false".into(), format!("galera_compat={is_galera}")],
+        ..up::Options::default()
     };
     let up = up::up(private, &settings, None).await?;
     up.out.map_or(Ok(()), Err)?;
@@ -310,6 +312,19 @@ fn outcome(swept: &Result<Swept, Fail>) -> (bool, String) {
     }
 }
 
+/// Replaces the sweep's JUnit by one test with the grade's own verdict.
+pub(super) fn write_junit(
+    file: &Path,
+    id: &str,
+    tag: &'static str,
+    kind: &'static str,
+    reason: &str,
+) -> Res<()> {
+    let problem = Some(Problem { tag, kind, message: reason.to_owned(), text: String::new() });
+    let test = Test { name: id.to_owned(), took: Duration::ZERO, problem };
+    plait_control::home::write(file, &suite("sweep", &[test], Duration::ZERO))
+}
+
 pub(super) async fn grade(ctx: &Ctx, args: &GradeArgs, labs: Option<&Path>) -> Res<ExitCode> {
     let assignment = assignment::named(&args.program.lab, labs)?;
     let transcript = Transcript::default();
@@ -326,7 +341,13 @@ pub(super) async fn grade(ctx: &Ctx, args: &GradeArgs, labs: Option<&Path>) -> R
     let (passed, reason) = outcome(&swept);
     let has_timed_out = options.rubric.as_ref().is_some_and(|it| it.has_timed_out.load(Ordering::Relaxed));
     if !passed && has_timed_out && starvation::is_starved(timing_scale(args.timing_scale)) {
-        return Ok(starvation::tell(ctx, &assignment.id, &reason));
+        return starvation::tell(ctx, &assignment.id, &reason, args.junit.as_deref());
+    }
+
+    // The sweep's JUnit has an error where it has only doubts. Without evidence, a program has failed its assignment.
+    let has_finding = swept.as_ref().is_ok_and(|swept| !swept.findings.is_empty());
+    if let Some(file) = args.junit.as_deref().filter(|_| !passed && !has_finding) {
+        write_junit(file, &assignment.id, "failure", "invalid", &reason)?;
     }
     plait_labs::keep_grade(&ctx.control(), &assignment, passed, &reason)?;
 

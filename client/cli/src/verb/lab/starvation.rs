@@ -1,9 +1,10 @@
 //! A program that misses a time limit on a starved machine gets no grade.
 
 use crate::cli::Ctx;
-use plait_control::fail::Code;
+use plait_control::fail::{Code, Res};
 use plait_system::clock::thread_cpu;
 use serde_json::json;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -22,9 +23,13 @@ pub(super) fn is_starved(timing_scale: u32) -> bool {
 }
 
 /// Says that the grade is unknown. `reason` is what the grader has seen.
-pub(super) fn tell(ctx: &Ctx, id: &str, reason: &str) -> ExitCode {
+pub(super) fn tell(ctx: &Ctx, id: &str, reason: &str, junit: Option<&Path>) -> Res<ExitCode> {
     let reason =
         format!("a time limit has passed while this machine was too busy to run the program ({reason})");
+    if let Some(file) = junit {
+        super::assignment::write_junit(file, id, "error", "unknown", &reason)?;
+    }
+
     let document = json!({
         "id": id, "passed": false, "verdict": "unknown", "reason": reason, "cases": 0, "finding": null, "output": [],
     });
@@ -32,5 +37,5 @@ pub(super) fn tell(ctx: &Ctx, id: &str, reason: &str) -> ExitCode {
     ctx.say.result("lab-grade", document, || {
         format!("Unknown: {reason}.\nThis attempt does not count. Grade it on a calmer machine, or with --timing-scale 4.")
     });
-    ExitCode::from(Code::Unknown as u8)
+    Ok(ExitCode::from(Code::Unknown as u8))
 }

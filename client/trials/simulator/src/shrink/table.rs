@@ -103,9 +103,9 @@ fn one(
         let Ok(shrunk) = shrink(&plan, budget)? else { continue };
         if let Some(dir) = save {
             let file = dir.join(format!("{}.json", bug.name()));
-            std::fs::create_dir_all(dir)
-                .and_then(|()| std::fs::write(&file, shrunk.plan.json()))
-                .map_err(|why| OurBug(format!("{}: {why}", file.display())))?;
+            if let Err(fail) = crate::replay::save(&shrunk.plan, &file, "--out") {
+                eprintln!("plait-chaos: the plan of {} was not saved: {fail}", bug.name());
+            }
         }
         return Ok(Some(Row {
             bug,
