@@ -344,13 +344,13 @@ def checkout(tables: int, sessions: int) -> str:
 def scenarios() -> Iterator[Row]:
     for name in ["last-seat", "sign-up"]:
         file = f"{TOP}/tests/scenarios/locking/{name}.plait"
-        yield "scenarios", f"`{name}`, as written", tested([file])
-        yield "scenarios", f"`{name}`, explored", tested(["--explore", file])
+        yield "scenarios", f"`{name}`, as written", tested(["--like", "plait", file])
+        yield "scenarios", f"`{name}`, explored", tested(["--explore", "--like", "plait", file])
 
     home = Path(os.environ["PLAIT_HOME"])
     for label, text in [("2 tables", checkout(2, 2)), ("90 tables", checkout(90, 2)), ("3 sessions of 6 steps", checkout(4, 3))]:
         (home / "checkout.plait").write_text(text)
-        yield "scenarios", f"a checkout, {label}", tested(["--explore", f"{home}/checkout.plait"])
+        yield "scenarios", f"a checkout, {label}", tested(["--explore", "--like", "plait", f"{home}/checkout.plait"])
 
 
 def playground() -> Iterator[Row]:

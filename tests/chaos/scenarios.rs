@@ -7,10 +7,10 @@ use std::time::Duration;
 
 const LIMIT: Duration = Duration::from_secs(600);
 
-struct Folder(PathBuf);
+pub struct Folder(pub PathBuf);
 
 impl Folder {
-    fn with(name: &str, files: &[(&str, &str)]) -> Folder {
+    pub fn with(name: &str, files: &[(&str, &str)]) -> Folder {
         let folder = std::env::temp_dir().join(format!("plait-{}-scenarios-{name}", std::process::id()));
         for (name, text) in files {
             let path = folder.join(name);
@@ -20,12 +20,17 @@ impl Folder {
         Folder(folder)
     }
 
+    /// Runs a command of `plait` here, and checks its exit code.
     #[track_caller]
-    fn test(&self, line: &str, code: i32) -> Ran {
-        let ran =
-            run(Command::new(binary("plait")).arg("test").args(line.split(' ')).current_dir(&self.0), LIMIT);
-        assert_eq!(ran.code, Some(code), "{}{}", ran.out, ran.err);
+    pub fn plait(&self, line: &str, code: i32) -> Ran {
+        let ran = run(Command::new(binary("plait")).args(line.split(' ')).current_dir(&self.0), LIMIT);
+        assert_eq!(ran.code, Some(code), "{line}: {}{}", ran.out, ran.err);
         ran
+    }
+
+    #[track_caller]
+    pub fn test(&self, line: &str, code: i32) -> Ran {
+        self.plait(&format!("test {line}"), code)
     }
 
     /// Checks only the exit code.
@@ -34,7 +39,7 @@ impl Folder {
         let _ = self.test(line, code);
     }
 
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         std::fs::read_to_string(self.0.join(name)).unwrap()
     }
 }
@@ -79,27 +84,24 @@ fn a_finding_is_the_same_each_time_and_finds_its_schema() {
 
     assert_eq!(folder.test("--explore s", 1).out, folder.test("--explore s --jobs 1", 1).out);
     assert!(folder.test("plait-findings", 1).out.contains("No serial run with all or nothing of a"));
-    assert!(folder.test("--explore --faults none .", 0).out.contains("--like innodb|galera"));
+    assert!(folder.test("--explore --faults none .", 0).out.contains("1 passed"));
 
     assert!(folder.test("--explore s --save s", 1).out.contains("s/half.finding.plait"));
     assert_eq!(folder.read("s/half.plait"), scenario);
 }
 
 #[test]
-fn the_verdict_has_a_row_for_each_server_and_the_named_one_decides() {
+fn the_verdict_has_a_row_for_each_server_and_the_worst_or_the_named_one_decides() {
     let lost = "setup> CREATE TABLE t (v INT PRIMARY KEY, n INT); INSERT INTO t VALUES (1, 0)\n\
                 a> BEGIN; SELECT n INTO @n FROM t\na> UPDATE t SET n = @n + 1; COMMIT\n\
                 b> BEGIN; SELECT n INTO @n FROM t\nb> UPDATE t SET n = @n + 1; COMMIT";
     let named = format!("$ up --like innodb\n{lost}");
     let folder = Folder::with("like", &[("lost.plait", lost), ("named.plait", &named)]);
 
-    let text = folder.test("--explore --faults none lost.plait", 0).out;
-    assert!(
-        text.starts_with("Valid on plait, but invalid on innodb and galera") && text.contains("@n = 0"),
-        "{text}"
-    );
+    let text = folder.test("--explore --faults none lost.plait", 1).out;
+    assert!(text.starts_with("Invalid on innodb and galera") && text.contains("@n = 0"), "{text}");
 
-    let document = folder.test("--explore --faults none --json lost.plait", 0).json();
+    let document = folder.test("--explore --faults none --json lost.plait", 1).json();
     let servers = &document["scenarios"][0]["servers"];
     assert_eq!([0, 1, 2].map(|at| &servers[at]["like"]), ["innodb", "galera", "plait"]);
     assert_eq!([0, 1, 2].map(|at| &servers[at]["verdict"]), ["invalid", "invalid", "valid"]);

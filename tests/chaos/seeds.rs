@@ -1,6 +1,8 @@
 //! A few seeds of the simulator, so that plain `cargo test` runs it too. `./tests/run` searches more of them.
 
+mod outputs;
 mod scenarios;
+mod verdicts;
 
 use plait_tests::cluster::{binary, run};
 use serde_json::Value;

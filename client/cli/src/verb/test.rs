@@ -14,7 +14,7 @@ pub struct Args {
     /// Scenarios, or folders with *.plait files
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<String>,
-    /// Follow only this server's rules: innodb (one MySQL or MariaDB), galera or plait [default: show all three; plait decides the exit code]
+    /// Follow only this server's rules: innodb (one MySQL or MariaDB), galera or plait [default: all three, and the worst decides]
     #[arg(long, value_name = "SERVER")]
     pub like: Option<Like>,
     /// Fail if a session gets one of these errors, as in deadlock,1062; `error` is any

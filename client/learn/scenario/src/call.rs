@@ -4,6 +4,7 @@ use crate::Service;
 use crate::variables::{Piece, Word};
 use plait_base::lexer::{Kind, Lexer};
 use plait_words::fail::{Fail, Res};
+use std::ops::Range;
 
 const FILE_BYTES_MAX: usize = 64 << 10;
 const FILE_CALLS: &str =
@@ -123,17 +124,29 @@ fn unquoted(text: &str) -> impl Iterator<Item = (usize, char)> {
     })
 }
 
-/// Splits a text at each semicolon outside quotes and comments, and each part into words, as a shell does.
-fn commands(text: &str) -> Res<Vec<Vec<String>>> {
-    let mut parts = Vec::new();
+/// The parts of a text between its semicolons outside quotes and comments. Those without a word are left out.
+pub(crate) fn command_ranges(text: &str) -> Vec<Range<usize>> {
+    let mut ranges = Vec::new();
     let mut start = 0;
-    for (at, _) in unquoted(text).filter(|(_, c)| *c == ';') {
-        parts.push(&text[start..at]);
-        start = at + 1;
-    }
-    parts.push(&text[start..]);
+    for end in unquoted(text).filter(|(_, c)| *c == ';').map(|(at, _)| at).chain([text.len()]) {
+        // A comment before the command belongs to the line above it.
+        let mut part = text[start..end].trim_start();
+        while part.starts_with('#') {
+            part = part.split_once('\n').map_or("", |(_, rest)| rest.trim_start());
+        }
 
-    let commands: Option<Vec<Vec<String>>> = parts.into_iter().map(shlex::split).collect();
+        if !part.is_empty() {
+            ranges.push(end - part.len()..end);
+        }
+        start = end + 1;
+    }
+    ranges
+}
+
+/// Splits a text into its commands, and each into words, as a shell does.
+fn commands(text: &str) -> Res<Vec<Vec<String>>> {
+    let commands: Option<Vec<Vec<String>>> =
+        command_ranges(text).into_iter().map(|range| shlex::split(&text[range])).collect();
     Ok(commands.ok_or_else(unclosed)?.into_iter().filter(|words| !words.is_empty()).collect())
 }
 

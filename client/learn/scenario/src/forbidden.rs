@@ -4,9 +4,20 @@ use crate::{Answer, Event, Mismatch, Scenario, Service, Step};
 use plait_words::fail::{Fail, Res};
 use std::fmt;
 
-/// The first words of the cache's errors, beside those that begin with E, as each errno does.
-const OF_CACHE: [&str; 9] =
-    ["BUSY", "BUSYGROUP", "BUSYKEY", "NOGROUP", "NOSCRIPT", "OOM", "READONLY", "WATCH", "WRONGTYPE"];
+/// The first words of the cache's errors.
+const OF_CACHE: [&str; 11] = [
+    "BUSY",
+    "BUSYGROUP",
+    "BUSYKEY",
+    "ERR",
+    "EXECABORT",
+    "NOGROUP",
+    "NOSCRIPT",
+    "OOM",
+    "READONLY",
+    "WATCH",
+    "WRONGTYPE",
+];
 
 fn no_such_error(word: &str) -> Fail {
     Fail::usage(format!("'{word}' can't be forbidden"), "it is not the name of an error")
@@ -76,7 +87,8 @@ impl Scenario {
     /// Refuses a forbidden word that no step can get, because it is probably misspelt. A script's own word stands in its text.
     pub fn need_possible_errors(&self) -> Res<()> {
         let is_possible = |word: &str| {
-            word.starts_with(|first: char| first == 'E' || first.is_ascii_digit())
+            word.starts_with(|first: char| first.is_ascii_digit())
+                || word.starts_with('E') && self.uses(Service::Files)
                 || OF_CACHE.contains(&word)
                 || self
                     .setup

@@ -2,7 +2,7 @@
 //!
 //! `parse` turns the text into a [`Scenario`]. `script` follows its lines with a [`Runner`], which holds the sessions and records a
 //! history. A [`Driver`] connects the runner to a cluster: `plait-play` has the simulated one, and `plait-live` the real one.
-//! `update` writes a history's answers into the text.
+//! `update` writes a history's answers into the text. `divide` gives each statement a step of its own, for exploring.
 //!
 //! This crate has no clock and opens no file.
 
@@ -10,6 +10,7 @@ mod answer;
 mod call;
 mod command;
 mod data;
+mod divide;
 mod driver;
 mod expected;
 mod expiry;
@@ -21,6 +22,7 @@ mod runner;
 mod scenario;
 mod script;
 mod sources;
+mod statements;
 #[cfg(test)]
 mod tests;
 mod update;
@@ -40,4 +42,5 @@ pub use plait_words::like::Like;
 pub use runner::Runner;
 pub use scenario::{Item, Place, Placement, Scenario, Step};
 pub use script::OnMismatch;
+pub use statements::Statement;
 pub use variables::{Variables, variables_text};

@@ -18,8 +18,6 @@ use std::sync::Arc;
 /// Largest size of a scenario, and of each file that it names.
 pub const BYTES_MAX: usize = 1 << 20;
 const SESSIONS_MAX: usize = 16;
-/// Such a session is surely meant as a check, and its rows would pass unnoticed.
-const NEARLY_CHECK: [&str; 6] = ["checks", "chek", "chekc", "assert", "expect", "invariant"];
 
 fn is_name(word: &str) -> bool {
     word.starts_with(char::is_alphanumeric) && word.chars().all(|c| c.is_alphanumeric() || "_-".contains(c))
@@ -381,12 +379,7 @@ impl<'a> Parser<'a> {
     }
 
     fn add_session_step(&mut self, step: Step, is_simultaneous: bool) -> Res<()> {
-        if NEARLY_CHECK.contains(&&*step.session) {
-            let what = format!("a session can't be named '{}'", step.session);
-            return Err(
-                Fail::usage(what, "it would look like a check, and check nothing").next("write `check>`")
-            );
-        }
+        pitfalls::of_session(&step.session)?;
         self.sessions.insert(step.session.clone());
         if self.sessions.len() > SESSIONS_MAX {
             let why = format!("a scenario has at most {SESSIONS_MAX}");

@@ -1,4 +1,4 @@
-//! Refuses set-ups and checks that would run, but would let a wrong scenario pass.
+//! Refuses set-ups, checks and names of sessions that would run, but would let a wrong scenario pass.
 
 use crate::{Service, Step};
 use plait_base::lexer::{Kind, Lexer, Token};
@@ -13,6 +13,39 @@ const OF_SESSIONS: [&str; 6] = [
     "INNODB_LOCK_WAIT_TIMEOUT",
     "WSREP_SYNC_WAIT",
 ];
+
+/// A session with one of these words in its name is meant as a check, and its rows would pass unnoticed.
+const OF_CHECKS: [&str; 9] =
+    ["check", "checker", "chk", "assert", "assertion", "expect", "invariant", "verify", "ensure"];
+/// These names are as near to `check` as a misspelling is.
+const NO_CHECKS: [&str; 3] = ["chuck", "checkin", "checkout"];
+
+fn is_misspelling(word: &str, wanted: &str) -> bool {
+    strsim::osa_distance(word, wanted) <= 1
+}
+
+/// Refuses a name such as `check1`, `final_check`, `chekc` or `set-up`.
+pub(crate) fn of_session(name: &str) -> Res<()> {
+    let letters: String = name.chars().filter(|c| c.is_alphabetic()).collect();
+    let words = || name.split(|c: char| !c.is_alphabetic()).chain([&*letters]);
+    let is_check =
+        |word: &str| OF_CHECKS.contains(&word.trim_end_matches('s')) || is_misspelling(word, "check");
+
+    let what = format!("a session can't be named '{name}'");
+    if !NO_CHECKS.contains(&&*letters) && words().any(is_check) {
+        let why = "it would look like a check, and check nothing";
+        return Err(
+            Fail::usage(what, why).next("write `check>`, as often as you like, or choose another name")
+        );
+    }
+    if words().any(|word| is_misspelling(word, "setup")) {
+        let why = "it would look like the set-up, and run among the sessions";
+        return Err(
+            Fail::usage(what, why).next("write `setup>`, as often as you like, or choose another name")
+        );
+    }
+    Ok(())
+}
 
 pub(crate) fn of_setup(step: &Step) -> Res<()> {
     let is_for_sessions = |words: &Vec<String>| {

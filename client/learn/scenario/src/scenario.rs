@@ -1,7 +1,7 @@
 //! A scenario after it has been read.
 
 use crate::variables::Passing;
-use crate::{Answer, Call, Command, Expected, Forbidden, Like, Service};
+use crate::{Action, Answer, Call, Command, Expected, Forbidden, Like, Service};
 use plait_base::lexer::{Kind, Lexer};
 use plait_words::fail::{Code, Fail, Res};
 use plait_words::slot::Slot;
@@ -272,6 +272,38 @@ impl Scenario {
     pub fn need_one_server(&self) -> Res<()> {
         self.commands()
             .try_for_each(|it| it.actions_on_one_server().map(drop).map_err(|fail| it.place.locate(fail)))
+    }
+
+    /// The first line that makes sense only in a cluster: a fault that one server can't have, or a request that expects an
+    /// answer while the struck node is down.
+    pub fn line_for_cluster(&self) -> Option<&Place> {
+        let expects_answer = |step: &Arc<Step>| {
+            step.is_sent() && ![Answer::Disconnected, Answer::Waits].iter().any(|it| step.expected.names(it))
+        };
+
+        let mut is_down = false;
+        for item in &self.items {
+            let (needs_answer, command) = match item {
+                Item::Steps { steps, fault } => (steps.iter().any(expects_answer), fault.as_ref()),
+                Item::Command(command) => (false, Some(command)),
+                Item::Check(_) | Item::SerialCheck(_) => (true, None),
+                Item::LateAnswer { .. } => (false, None),
+            };
+            if is_down && needs_answer {
+                return Some(item.place());
+            }
+
+            let Some(command) = command else { continue };
+            let Ok(actions) = command.actions_on_one_server() else { return Some(&command.place) };
+            for action in actions {
+                match action {
+                    Action::Fault(_) if command.expired_key().is_none() => is_down = true,
+                    Action::Start(_) => is_down = false,
+                    _ => {}
+                }
+            }
+        }
+        None
     }
 
     pub fn serial_check(&self) -> Option<&Place> {

@@ -95,6 +95,60 @@ fn a_sourced_statement_keeps_its_own_line() {
 }
 
 #[test]
+fn a_name_that_is_meant_as_a_check_or_the_set_up_is_no_session() {
+    let refusal =
+        |name: &str| parse(&format!("a> DO 1\n{name}> SELECT 1")).err().map(|fail| fail.to_string());
+
+    for word in ["check", "setup"] {
+        let mut names = Vec::from(["1", "2a", "_2", "-total", "s", "s2"].map(|end| format!("{word}{end}")));
+        names.extend(["1", "final_", "my-"].map(|start| format!("{start}{word}")));
+        for at in 0..word.len() {
+            let (head, tail) = word.split_at(at);
+            names.push(format!("{head}{}", &tail[1..]));
+            names.push(format!("{head}x{tail}"));
+            names.push(format!("{head}x{}", &tail[1..]));
+            names.extend(tail.get(1..2).map(|second| format!("{head}{second}{}{}", &tail[..1], &tail[2..])));
+        }
+
+        for name in names {
+            assert!(refusal(&name).is_some_and(|it| it.contains(&format!("write `{word}>`"))), "{name}");
+        }
+    }
+    for name in ["CHECK1", "check1:cache", "check2@n2", "asserts", "assert1", "expect_2", "verify", "set-up"]
+    {
+        assert!(refusal(name).is_some(), "{name}");
+    }
+    for name in ["checkout", "check-in", "checkout2", "chuck", "chef", "clerk", "signup", "asset", "buyer1"] {
+        assert_eq!(refusal(name), None, "{name}");
+    }
+}
+
+#[test]
+fn a_step_is_divided_wherever_another_session_could_tell() {
+    for (step, expected) in [
+        (
+            "a> BEGIN; SELECT ';'; -- b;\n  UPDATE t SET v = 1; COMMIT",
+            &["BEGIN; SELECT ';'", "UPDATE t SET v = 1; COMMIT"][..],
+        ),
+        ("a> SELECT RELEASE_LOCK('l'); COMMIT", &["SELECT RELEASE_LOCK('l')", "COMMIT"]),
+        ("a> SELECT 1 FROM t FOR UPDATE NOWAIT; COMMIT", &["SELECT 1 FROM t FOR UPDATE NOWAIT", "COMMIT"]),
+        ("a> IF 1 THEN DO 1; DO 2; END IF; DO 3", &["IF 1 THEN DO 1; DO 2; END IF", "DO 3"]),
+        ("a:cache> GET 'a;'; # b;\n  SET a @v;", &["GET 'a;'", "SET a @v"]),
+        (
+            "a:cache> WATCH a; GET a; MULTI; DEL a; EXEC; GET b",
+            &["WATCH a; GET a", "MULTI; DEL a; EXEC", "GET b"],
+        ),
+        ("a:cache> GET a; GET b INTO @a, @b", &["GET a; GET b INTO @a, @b"]),
+        ("a:files> cat a; write a b", &["cat a", "write a b"]),
+    ] {
+        let scenario = parse(&format!("$ variables on\nb> DO 1\na> SET @v = 1\n{step}")).expect(step);
+        let divided = scenario.divided().expect(step);
+        assert_eq!(divided.steps().skip(2).map(|it| &it.text).collect::<Vec<_>>(), expected);
+        assert_eq!(divided.passed_variables(), scenario.passed_variables());
+    }
+}
+
+#[test]
 fn a_wrong_line_is_refused_with_its_number_and_its_cause() {
     for (lines, cause) in [
         ("$ kil leader", "did you mean kill?"),

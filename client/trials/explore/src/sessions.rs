@@ -98,7 +98,7 @@ fn session(scenario: &Scenario, name: &str) -> Res<Session> {
     if let Some(step) = written.get(STEPS_MAX) {
         let fail =
             Fail::usage(format!("{name} has too many steps"), format!("at most {STEPS_MAX} are explored"));
-        return Err(step.place.locate(fail.next("join some of them with semicolons")));
+        return Err(step.place.locate(fail.next("move those that only prepare data into `setup>`")));
     }
 
     let mut is_queuing = false;
@@ -151,11 +151,6 @@ impl Sessions {
 
     pub fn names(&self) -> Vec<&str> {
         self.all.iter().map(|session| session.name.as_str()).collect()
-    }
-
-    /// The lines of the steps that do several things which another session could come between.
-    pub fn compound_lines(&self) -> Vec<usize> {
-        self.scenario.steps().filter(|step| is_compound(step)).map(|step| step.place.line).collect()
     }
 
     /// True if each run must equal a serial one.

@@ -1,5 +1,6 @@
 //! `plait test` runs scenarios as they are written, or explores them.
 
+mod doubts;
 mod exploring;
 pub(crate) mod files;
 mod live;
@@ -73,7 +74,7 @@ fn update(args: &Args, bug: Option<Bug>, path: &Path, old: &Arc<Scenario>) -> Re
     if is_updated {
         files::rewrite(path, &old.text, &scenario.text)?;
     }
-    Ok(FileResult::of_run(path, run.mismatch, is_updated))
+    Ok(servers::run_on_each(args, &scenario, run, is_updated, |it| run_once(args, bug, it, OnMismatch::Stop)))
 }
 
 fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> Res<FileResult> {
@@ -83,7 +84,8 @@ fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> 
     } else if args.update {
         update(args, bug, path, &scenario)?
     } else {
-        servers::run_on_each(args, &scenario, |scenario| run_once(args, bug, scenario, OnMismatch::Stop))?
+        let run = |scenario: &Arc<Scenario>| run_once(args, bug, scenario, OnMismatch::Stop);
+        servers::run_on_each(args, &scenario, run(&scenario)?, false, run)
     };
     Ok(result.with_notes(&scenario.notes))
 }

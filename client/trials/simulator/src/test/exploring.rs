@@ -2,7 +2,7 @@
 
 use super::results::FileResult;
 use super::verdict::{self, Explored};
-use super::{files, servers};
+use super::{doubts, files, servers};
 use crate::progress::Progress;
 use plait_cli::verb::test::Args;
 use plait_control::fail::Res;
@@ -10,14 +10,13 @@ use plait_control::text::count;
 use plait_explore::{Bounds, FaultKind, Finding, Limits, Observer, SearchVerdict, Sessions};
 use plait_play::scenario::Simulator;
 use plait_scenario::{Like, Scenario};
+use plait_trial::outputs;
 use plait_world::zoo::Bug;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const USUAL_TIME: Duration = Duration::from_secs(600);
-/// The search on each further server may take one such part of the time.
-const OTHER_SERVER_PARTS: u32 = 4;
 
 impl Observer for Progress {
     fn progress(&self, made: u64, left: u64) {
@@ -47,7 +46,7 @@ fn save(args: &Args, path: &Path, name: &str, sessions: &Sessions, finding: &Fin
 
     // Only an earlier finding is replaced, and never the scenario that was explored.
     let is_taken = |file: &Path| {
-        std::fs::read(file).is_ok_and(|old| !old.starts_with(Finding::HEADING.as_bytes()))
+        !outputs::is_free(file, |old| old.starts_with(Finding::HEADING))
             || file.exists() && file.canonicalize().ok() == path.canonicalize().ok()
     };
     let mut file = folder.join(name);
@@ -65,20 +64,18 @@ struct Explorer<'a> {
     args: &'a Args,
     bug: Option<Bug>,
     path: &'a Path,
+    /// Each server gets those of them that it can have.
+    faults: Vec<FaultKind>,
+    /// The parts of the scenario that no search tries.
+    untried: Vec<String>,
 }
 
 impl Explorer<'_> {
-    fn explore(
-        &self,
-        scenario: &Arc<Scenario>,
-        faults: Vec<FaultKind>,
-        time: Duration,
-        finding_name: &str,
-    ) -> Res<Explored> {
+    fn explore(&self, scenario: &Arc<Scenario>, time: Duration, finding_name: &str) -> Res<Explored> {
         let args = self.args;
         let simulator = Simulator::new(scenario, &args.settings(), self.bug)?;
         let sessions = Arc::new(Sessions::of(scenario.clone())?);
-        let bounds = bounds(args, &sessions, faults);
+        let bounds = bounds(args, &sessions, self.faults.clone());
         let threads = args.jobs.or(std::thread::available_parallelism().ok()).map_or(1, usize::from);
 
         let limits = Limits { threads, time };
@@ -87,7 +84,16 @@ impl Explorer<'_> {
             SearchVerdict::Invalid(finding) => Some(save(args, self.path, finding_name, &sessions, finding)),
             _ => None,
         };
-        Ok(Explored { sessions, bounds, exploration, saved })
+
+        let mut untried = self.untried.clone();
+        let names_expiry = args.faults.as_ref().is_some_and(|list| list.contains("expire"));
+        if names_expiry && sessions.must_be_serial() && !exploration.expiring_keys.is_empty() {
+            untried
+                .push("not tried: the expiry of a key, because no serial run has one; add a `check>`".into());
+        }
+
+        let differences = servers::differences(args, scenario);
+        Ok(Explored { sessions, bounds, exploration, saved, untried, differences })
     }
 }
 
@@ -95,37 +101,31 @@ pub fn explore(
     args: &Args,
     bug: Option<Bug>,
     path: &Path,
-    scenario: &Arc<Scenario>,
+    written: &Scenario,
     finding_name: &str,
 ) -> Res<FileResult> {
-    let explorer = Explorer { args, bug, path };
-    let faults = faults(args, servers::like_of(scenario))?;
-    let time = args.time.unwrap_or(USUAL_TIME);
-    let others = servers::others(args, scenario);
+    let scenario = Arc::new(written.divided()?);
+    let others = servers::others(args, &scenario);
 
-    let on_other = |other: &Arc<Scenario>, faults: &[FaultKind], time: Duration| {
-        let like = servers::like_of(other);
-        let name = Path::new(finding_name).with_extension(format!("{like}.plait"));
-        (like, explorer.explore(other, faults.to_vec(), time, &name.to_string_lossy()))
+    // Galera has every kind of fault.
+    let faults = faults(args, if others.is_empty() { servers::like_of(&scenario) } else { Like::Galera })?;
+    let explorer = Explorer { args, bug, path, faults, untried: doubts::not_explored(written) };
+
+    // Each server gets an equal part of the time that is left, in whole seconds.
+    let began = Instant::now();
+    let time = args.time.unwrap_or(USUAL_TIME);
+    let share = |servers_left: usize| {
+        let seconds = time.saturating_sub(began.elapsed()).as_secs_f64() / servers_left as f64;
+        Duration::from_secs(seconds.ceil() as u64).min(time)
     };
 
-    // The other servers come first, because a search with faults may use up the time. An expiry is no fault of a server.
-    let began = Instant::now();
-    let expiry: Vec<FaultKind> = faults.iter().copied().filter(|kind| *kind == FaultKind::Expire).collect();
-    let mut rows: Vec<_> =
-        others.iter().map(|other| on_other(other, &expiry, time / OTHER_SERVER_PARTS)).collect();
-
-    let left =
-        || Duration::from_secs(time.saturating_sub(began.elapsed()).as_secs_f64().ceil() as u64).min(time);
-    let own = explorer.explore(scenario, faults.clone(), left(), finding_name)?;
-
-    // Only a search with faults can say whether such a finding happens there too.
-    if own.finding().is_some_and(Finding::has_fault) {
-        for (other, row) in others.iter().zip(&mut rows) {
-            if row.1.as_ref().is_ok_and(|it| matches!(it.exploration.verdict, SearchVerdict::Valid)) {
-                *row = on_other(other, &faults, left().min(time / OTHER_SERVER_PARTS));
-            }
-        }
+    let mut rows = Vec::new();
+    for (at, other) in others.iter().enumerate() {
+        let like = servers::like_of(other);
+        let name = Path::new(finding_name).with_extension(format!("{like}.plait"));
+        rows.push((like, explorer.explore(other, share(others.len() + 1 - at), &name.to_string_lossy())));
     }
-    Ok(verdict::of(args, &own, &rows))
+
+    rows.push((servers::like_of(&scenario), Ok(explorer.explore(&scenario, share(1), finding_name)?)));
+    Ok(verdict::of(args, &rows))
 }

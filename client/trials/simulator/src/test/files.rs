@@ -140,9 +140,9 @@ pub fn rewrite(path: &Path, old_text: &str, new_text: &str) -> Res<()> {
 
     let target = path.canonicalize().map_err(|why| unwritable(path, why))?;
     let draft = target.with_file_name(format!(".plait-update-{}", std::process::id()));
-    let replace = || {
+    let mut file = File::create_new(&draft).map_err(|why| unwritable(&draft, why))?;
+    let mut replace = || {
         let permissions = File::options().append(true).open(&target)?.metadata()?.permissions();
-        let mut file = File::create_new(&draft)?;
         file.set_permissions(permissions)?;
         file.write_all(&encode_like(&old, new_text))?;
         file.sync_all()?;

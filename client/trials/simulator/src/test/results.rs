@@ -15,7 +15,7 @@ const CHANGED_LINES_MAX: usize = 20;
 
 pub struct FileResult {
     pub file: String,
-    /// `None` if the scenario is valid.
+    /// The verdict, from which the text, the exit code, the JSON and JUnit all come. `None` is valid.
     pub code: Option<Code>,
     pub text: String,
     /// Further fields of its JSON object.
@@ -56,21 +56,54 @@ pub fn verdict(code: Option<Code>) -> &'static str {
     }
 }
 
+/// An error outweighs a failure, and a failure outweighs an unknown verdict.
+fn severity(code: Option<Code>) -> u8 {
+    match code {
+        None => 0,
+        Some(Code::Unknown) => 1,
+        Some(Code::Invalid) => 2,
+        Some(_) => 3,
+    }
+}
+
+/// The row that decides a verdict. Among equally bad ones it is the last, if that is one of them, and else the first.
+pub fn worst<T>(rows: &[T], code: impl Fn(&T) -> Option<Code>) -> &T {
+    let (last, others) = rows.split_last().expect("a scenario has a server");
+    others
+        .iter()
+        .fold(last, |worst, row| if severity(code(row)) > severity(code(worst)) { row } else { worst })
+}
+
+/// The first word of a file's result.
+fn label(code: Option<Code>) -> &'static str {
+    match code {
+        None => "ok     ",
+        Some(Code::Invalid) => "FAILED ",
+        Some(Code::Unknown) => "UNKNOWN",
+        Some(_) => "ERROR  ",
+    }
+}
+
 impl FileResult {
-    pub fn of_run(path: &Path, mismatch: Option<Mismatch>, is_updated: bool) -> FileResult {
+    pub fn of_run(
+        path: &Path,
+        code: Option<Code>,
+        mismatch: Option<&Mismatch>,
+        is_updated: bool,
+    ) -> FileResult {
         let file = path.display().to_string();
+        let label = label(code);
         let note = if is_updated { " (updated)" } else { "" };
         let Some(mismatch) = mismatch else {
-            let text = format!("ok      {file}{note}");
-            return FileResult { file, code: None, text, details: json!({ "updated": is_updated }) };
+            let text = format!("{label} {file}{note}");
+            return FileResult { file, code, text, details: json!({ "updated": is_updated }) };
         };
 
-        let Mismatch { place, what, step, expected, actual } = &mismatch;
-        let text = [vec![format!("FAILED  {place}{note}: {what}")], diff(&mismatch)].concat().join("\n");
+        let Mismatch { place, what, step, expected, actual } = mismatch;
+        let text = [vec![format!("{label} {place}{note}: {what}")], diff(mismatch)].concat().join("\n");
         let failure =
             json!({ "line": place.line, "what": what, "step": step, "expected": expected, "actual": actual });
-        let details = json!({ "updated": is_updated, "failure": failure });
-        FileResult { file, code: Some(Code::Invalid), text, details }
+        FileResult { file, code, text, details: json!({ "updated": is_updated, "failure": failure }) }
     }
 
     pub fn with_notes(mut self, notes: &[String]) -> FileResult {
@@ -83,24 +116,19 @@ impl FileResult {
         self
     }
 
-    /// True if it has passed on the server that decides, and failed on another.
-    fn fails_elsewhere(&self) -> bool {
-        let mut servers = self.details["servers"].as_array().into_iter().flatten();
-        self.code.is_none() && servers.any(|server| server["verdict"] == "invalid")
-    }
-
     pub fn of_error(path: &Path, fail: &Fail) -> FileResult {
         let file = path.display().to_string();
         let prefix = if fail.what.contains(&file) { String::new() } else { format!("{file}: ") };
-        let text = format!("ERROR   {prefix}{fail}");
+        let text = format!("{} {prefix}{fail}", label(Some(fail.code)));
         FileResult { file, code: Some(fail.code), text, details: json!({ "error": fail.json() }) }
     }
 
     fn json(&self) -> Value {
-        let mut object = json!({ "file": self.file, "verdict": verdict(self.code) });
+        let mut object = json!({ "file": self.file });
         for (name, value) in self.details.as_object().into_iter().flatten() {
             object[name] = value.clone();
         }
+        object["verdict"] = verdict(self.code).into();
         object
     }
 
@@ -144,10 +172,10 @@ impl Results {
         made.and_then(|()| std::fs::write(file, document)).map_err(|why| unwritable(file, why))
     }
 
-    /// Prints the totals. An error outweighs a failure, and a failure outweighs an unknown verdict.
+    /// Prints the totals, and returns the exit code of the worst file.
     pub fn conclude(&self) -> ExitCode {
         let codes = || self.all.iter().map(|(result, _)| result.code);
-        let worst = codes().flatten().min_by_key(|code| (*code == Code::Unknown, *code == Code::Invalid));
+        let worst = codes().rev().max_by_key(|code| severity(*code)).flatten();
         let [passed, failed, unknown, errors] = ["valid", "invalid", "unknown", "error"]
             .map(|word| codes().filter(|code| verdict(*code) == word).count());
 
@@ -164,10 +192,6 @@ impl Results {
             }
             if errors > 0 {
                 totals += &format!(", {errors} with an error");
-            }
-            let elsewhere = self.all.iter().filter(|(result, _)| result.fails_elsewhere()).count();
-            if elsewhere > 0 {
-                totals += &format!("; of those that passed, {elsewhere} failed on innodb or galera");
             }
             println!("{totals}");
         }

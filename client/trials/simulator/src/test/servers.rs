@@ -1,16 +1,18 @@
 //! Chooses the servers on which a scenario is tested, and compares one run of it on them.
 
-use super::results::{FileResult, verdict};
+use super::doubts;
+use super::results::{FileResult, verdict, worst};
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Res};
 use plait_explore::WrittenRun;
-use plait_scenario::{Like, Mismatch, Scenario, Service};
+use plait_scenario::{Like, Mismatch, Scenario};
 use serde_json::json;
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The same scenario for each server that the verdict also shows. The first server decides alone if `--like` names it.
+pub const CHOOSE_SERVER: &str = "To test only your server: --like SERVER, or the line `$ up --like SERVER`";
+
+/// The same scenario for each further server on which it must hold. There is none if `--like` names one.
 pub fn others(args: &Args, scenario: &Scenario) -> Vec<Arc<Scenario>> {
     if scenario.like.is_some() || args.is_live() || args.bug.is_some() {
         return Vec::new();
@@ -24,38 +26,17 @@ pub fn like_of(scenario: &Scenario) -> Like {
     scenario.like.unwrap_or(Like::Plait)
 }
 
-/// The lines of a scenario whose answers the imitations are known to get wrong, by the kind of the difference.
-pub fn known_differences(scenario: &Scenario) -> Vec<String> {
-    const KINDS: [(&[&str], &str); 6] = [
-        (&["ALTER", "DROP", "RENAME", "TRUNCATE"], "a change of a definition waits for open transactions"),
-        (
-            &["TABLES"],
-            "LOCK TABLES waits for open readers, forbids other tables, and holds up Galera's replication",
-        ),
-        (&["SKIP"], "SKIP LOCKED locks gaps"),
-        (&["UNCOMMITTED"], "READ UNCOMMITTED shows open writes"),
-        (&["SAVEPOINT"], "a rollback to a savepoint before the first statement releases all locks"),
-        (&["MYISAM"], "MyISAM has no transactions and no row locks"),
-    ];
+/// The known differences between the server that runs a scenario and the real one for which it stands.
+pub fn differences(args: &Args, scenario: &Scenario) -> Vec<String> {
+    if like_of(scenario) == Like::Plait || args.is_live() {
+        return Vec::new();
+    }
+    doubts::not_imitated(scenario, &args.settings())
+}
 
-    let describe = |(words, difference): (&[&str], &'static str)| {
-        // Only a table's engine outlasts the set-up.
-        let setup = scenario.setup.iter().filter(|_| words == ["MYISAM"]);
-        let mut steps = setup.chain(scenario.steps()).filter(|step| step.service == Service::Sql);
-        let step = steps.find(|step| words.iter().any(|word| step.has_keyword(word)))?;
-        Some((difference, step.place.line))
-    };
-
-    let mut lockers = BTreeSet::new();
-    let mut takings =
-        scenario.steps().filter(|step| step.service == Service::Sql && step.has_keyword("GET_LOCK"));
-    let second_name = takings.find(|step| !lockers.insert(&step.session));
-    let crossed = second_name
-        .map(|step| ("sessions that wait for each other's GET_LOCK get an error", step.place.line));
-
-    let all = KINDS.into_iter().filter_map(describe).chain(crossed);
-    all.map(|(difference, line)| format!("not imitated: on the real servers, {difference} (line {line})"))
-        .collect()
+/// The advice for a scenario that meets such a difference.
+pub fn ask_real_server(like: Like, file: &str) -> String {
+    format!("To ask the real server, for one order of the steps: plait test --live --like {like} {file}")
 }
 
 fn one_line(text: &str) -> String {
@@ -70,42 +51,78 @@ fn mismatch_text(Mismatch { place, what, expected, actual, .. }: &Mismatch) -> S
     format!("fails in line {}: {}, and not {}", place.line, one_line(actual), one_line(expected))
 }
 
-/// Runs a scenario as it is written, on its own server and on the [`others`].
+/// The run on one server.
+struct Row {
+    like: Like,
+    code: Option<Code>,
+    text: String,
+    mismatch: Option<Mismatch>,
+    differences: Vec<String>,
+}
+
+impl Row {
+    fn of(args: &Args, scenario: &Scenario, run: Res<WrittenRun>) -> Row {
+        let differences = differences(args, scenario);
+        let (code, text, mismatch) = match run.map(|run| run.mismatch) {
+            Err(fail) => (Some(Code::Unknown), format!("unknown: {}", fail.what), None),
+            Ok(mismatch) if !differences.is_empty() => {
+                let seen = mismatch.as_ref().map_or("passes".to_owned(), mismatch_text);
+                (Some(Code::Unknown), format!("unknown: the imitation {seen}"), None)
+            }
+            Ok(Some(mismatch)) => (Some(Code::Invalid), mismatch_text(&mismatch), Some(mismatch)),
+            Ok(None) => (None, "ok".to_owned(), None),
+        };
+        Row { like: like_of(scenario), code, text, mismatch, differences }
+    }
+}
+
+fn row_lines(rows: &[Row]) -> Vec<String> {
+    let is_plain = |row: &Row| row.text == rows[0].text && row.code != Some(Code::Unknown);
+    let each = rows.iter().map(|row| format!("{:6}  {}", row.like, row.text));
+
+    match rows {
+        [only] if is_plain(only) && only.like == Like::Plait => Vec::new(),
+        [only] if is_plain(only) => vec![format!("on {}", only.like)],
+        [_] => each.collect(),
+        [_, _] if rows.iter().all(is_plain) => vec!["the same on galera and plait".to_owned()],
+        _ if rows.iter().all(is_plain) => vec!["the same on innodb, galera and plait".to_owned()],
+        _ => each.chain([CHOOSE_SERVER.to_owned()]).collect(),
+    }
+}
+
+/// Joins a scenario's `own` run with those on the [`others`]. The worst decides.
 pub fn run_on_each(
     args: &Args,
     scenario: &Arc<Scenario>,
+    own: WrittenRun,
+    is_updated: bool,
     run: impl Fn(&Arc<Scenario>) -> Res<WrittenRun>,
-) -> Res<FileResult> {
-    let own = run(scenario)?.mismatch;
-    let mut outcomes: Vec<_> =
-        others(args, scenario).iter().map(|it| (like_of(it), run(it).map(|run| run.mismatch))).collect();
-    outcomes.push((like_of(scenario), Ok(own.clone())));
+) -> FileResult {
+    // A scenario about a cluster makes no claim about one server.
+    let mut others = others(args, scenario);
+    let for_cluster = scenario.line_for_cluster().filter(|_| !others.is_empty());
+    others.retain(|it| for_cluster.is_none() || like_of(it) != Like::Innodb);
 
-    let describe = |(like, outcome): (Like, Res<Option<Mismatch>>)| match outcome {
-        Ok(None) => (like, None, "ok".to_owned()),
-        Ok(Some(mismatch)) => (like, Some(Code::Invalid), mismatch_text(&mismatch)),
-        Err(fail) => (like, Some(fail.code), format!("not run: {}", fail.what)),
-    };
-    let rows: Vec<(Like, Option<Code>, String)> = outcomes.into_iter().map(describe).collect();
+    let mut rows: Vec<Row> = others.iter().map(|it| Row::of(args, it, run(it))).collect();
+    rows.push(Row::of(args, scenario, Ok(own)));
+    let deciding = worst(&rows, |row| row.code);
 
-    let mut result = FileResult::of_run(Path::new(&scenario.name), own, false);
-    let mut lines: Vec<String> = match &rows[..] {
-        [(Like::Plait, ..)] => Vec::new(),
-        [(like, ..)] => vec![format!("on {like}")],
-        [first, ..] if rows.iter().all(|row| row.2 == first.2) => {
-            vec!["the same on innodb, galera and plait".to_owned()]
-        }
-        _ => rows.iter().map(|(like, _, text)| format!("{like:6}  {text}")).collect(),
-    };
-    if rows[0].0 != Like::Plait && !args.is_live() {
-        lines.extend(known_differences(scenario));
+    let mut lines = row_lines(&rows);
+    lines.extend(
+        for_cluster.map(|place| format!("not for innodb, because line {} needs a cluster", place.line)),
+    );
+    if let Some(row) = rows.iter().find(|row| !row.differences.is_empty()) {
+        lines.extend(row.differences.clone());
+        lines.push(ask_real_server(row.like, &scenario.name));
     }
-    result.text.extend(lines.iter().map(|line| format!("\n        {line}")));
 
-    result.details["like"] = json!(like_of(scenario));
+    let path = Path::new(&scenario.name);
+    let mut result = FileResult::of_run(path, deciding.code, deciding.mismatch.as_ref(), is_updated);
+    result.text.extend(lines.iter().map(|line| format!("\n        {line}")));
+    result.details["like"] = json!(deciding.like);
     result.details["servers"] = rows
         .iter()
-        .map(|(like, code, text)| json!({ "like": like, "verdict": verdict(*code), "what": text }))
+        .map(|row| json!({ "like": row.like, "verdict": verdict(row.code), "what": row.text, "doubts": row.differences }))
         .collect();
-    Ok(result)
+    result
 }

@@ -1,13 +1,13 @@
 //! Words the verdict of exploring: a headline, a row for each server, a finding or the bounds, and the errors that were met.
 
-use super::results::{FileResult, verdict};
-use super::servers::known_differences;
+use super::results::{FileResult, verdict, worst};
+use super::servers::{CHOOSE_SERVER, ask_real_server};
 use plait_cli::say::wrap;
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Res};
 use plait_control::text::{count, counted, quoted};
 use plait_explore::{Bounds, Cause, ErrorTally, Exploration, FaultKind, Finding, SearchVerdict, Sessions};
-use plait_scenario::{Event, Like, Service};
+use plait_scenario::{Event, Like};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -21,10 +21,18 @@ pub struct Explored {
     pub exploration: Exploration,
     /// The file of its finding.
     pub saved: Option<Res<PathBuf>>,
+    /// The parts of the scenario that were not tried. Only a finding outweighs them.
+    pub untried: Vec<String>,
+    /// The scenario meets these differences from the real server, so even a finding proves nothing about that.
+    pub differences: Vec<String>,
 }
 
-/// A further server, with its search or the reason why there is none.
+/// A server, with its search or the reason why there is none.
 type Row = (Like, Res<Explored>);
+
+fn code((_, search): &Row) -> Option<Code> {
+    search.as_ref().map_or(Some(Code::Unknown), Explored::code)
+}
 
 fn listed(words: &[impl ToString]) -> String {
     let words: Vec<String> = words.iter().map(ToString::to_string).collect();
@@ -45,11 +53,19 @@ impl Explored {
     }
 
     fn code(&self) -> Option<Code> {
-        match self.exploration.verdict {
-            SearchVerdict::Valid => None,
-            SearchVerdict::Invalid(_) => Some(Code::Invalid),
-            SearchVerdict::Unknown(_) => Some(Code::Unknown),
+        match &self.exploration.verdict {
+            SearchVerdict::Invalid(finding)
+                if self.differences.is_empty() || finding.cause == Cause::Plait =>
+            {
+                Some(Code::Invalid)
+            }
+            SearchVerdict::Valid if self.doubts().next().is_none() => None,
+            _ => Some(Code::Unknown),
         }
+    }
+
+    fn doubts(&self) -> impl Iterator<Item = &String> {
+        self.differences.iter().chain(&self.untried)
     }
 
     fn tries_expiry(&self) -> bool {
@@ -69,10 +85,10 @@ impl Explored {
             [] | ["expire"] => "without faults",
             _ => "with faults",
         };
-        let text = match &self.exploration.verdict {
-            SearchVerdict::Valid => format!("valid, in {} {faults}", counted(runs, "run")),
-            SearchVerdict::Invalid(_) => format!("invalid, in run {}", count(runs)),
-            SearchVerdict::Unknown(_) => format!("unknown, after {}", counted(runs, "run")),
+        let text = match self.code() {
+            None => format!("valid, in {} {faults}", counted(runs, "run")),
+            Some(Code::Invalid) => format!("invalid, in run {}", count(runs)),
+            Some(_) => format!("unknown, after {}", counted(runs, "run")),
         };
 
         match self.exploration.errors.deadlocks() {
@@ -89,6 +105,7 @@ impl Explored {
         let mut details = json!({
             "like": self.bounds.like,
             "verdict": verdict(self.code()),
+            "doubts": self.doubts().collect::<Vec<_>>(),
             "runs": runs,
             "runs_with_fault": runs_with_fault,
             "faults": self.faults(),
@@ -99,6 +116,8 @@ impl Explored {
 
         if let SearchVerdict::Unknown(why) = &self.exploration.verdict {
             details["why"] = why.as_str().into();
+        } else if let Some(doubt) = self.doubts().next().filter(|_| self.code() == Some(Code::Unknown)) {
+            details["why"] = doubt.as_str().into();
         }
         if let Some(finding) = self.finding() {
             let cause = match finding.cause {
@@ -113,7 +132,7 @@ impl Explored {
         details
     }
 
-    /// `servers` are all on which there is a finding.
+    /// `servers` are all on which the scenario is invalid.
     fn finding_lines(&self, finding: &Finding, servers: &[Like], args: &Args) -> Vec<String> {
         let mut lines = vec![finding.table(&self.sessions), String::new(), wrap(&finding.sentence, WIDTH)];
         if finding.is_serial() {
@@ -132,6 +151,7 @@ impl Explored {
 
         let like = self.bounds.like;
         lines.push(match servers {
+            [] => format!("It happens on the imitation of {like}, which may be wrong here."),
             [_] => format!("It happens on {like}."),
             _ => format!("It happens on {}. This is the run on {like}.", listed(servers)),
         });
@@ -182,18 +202,11 @@ impl Explored {
         vec![self.orders_text(), format!("  nodes:  {nodes}"), format!("  faults: {faults}")]
     }
 
-    fn untried_lines(&self) -> Vec<String> {
-        let mut untried = Vec::new();
-        let compound = self.sessions.compound_lines();
-        if self.sessions.names().len() > 1 && !compound.is_empty() {
-            let noun = if compound.len() == 1 { "line" } else { "lines" };
-            let numbers: Vec<String> = compound.iter().map(usize::to_string).collect();
-            untried
-                .push(format!("a switch between the statements of one step ({noun} {})", numbers.join(", ")));
-        }
-
+    /// The runs that lie beyond the usual bounds, each with the way to ask for them.
+    fn beyond_lines(&self) -> Vec<String> {
+        let mut beyond = Vec::new();
         if self.exploration.has_private_steps {
-            untried.push(
+            beyond.push(
                 "most orders of steps that have shared no row and no lock; --full tries them".to_owned(),
             );
         }
@@ -203,10 +216,10 @@ impl Explored {
         if !keys.is_empty() && !self.tries_expiry() {
             let way =
                 if self.sessions.must_be_serial() { "that needs a `check>`" } else { "--faults expire does" };
-            untried.push(format!("the expiry of {}; {way}", listed(&keys)));
+            beyond.push(format!("the expiry of {}; {way}", listed(&keys)));
         }
 
-        let lines = untried.iter().map(|text| format!("  not tried: {text}"));
+        let lines = beyond.iter().map(|text| format!("  beyond these bounds: {text}"));
         lines.chain(self.placement_note().map(|note| format!("  {note}"))).collect()
     }
 
@@ -244,49 +257,42 @@ impl Explored {
     }
 }
 
-fn headline(own: &Explored, rows: &[Row]) -> String {
-    let (file, like) = (&own.sessions.scenario.name, own.bounds.like);
-    let runs = counted(own.exploration.runs, "run");
-    let with = |code| -> Vec<Like> {
-        let codes =
-            rows.iter().map(|(like, row)| (*like, row.as_ref().map_or(Some(Code::Unknown), Explored::code)));
-        codes.filter(|(_, own)| *own == Some(code)).map(|(like, _)| like).collect()
-    };
-    let place = if own.sessions.scenario.like.is_some() { format!(" on {like}") } else { String::new() };
+fn headline(rows: &[Row], deciding: &Row, own: &Explored) -> String {
+    let scenario = &own.sessions.scenario;
+    let file = &scenario.name;
+    let searches = || rows.iter().flat_map(|(_, search)| search);
+    let runs = counted(searches().map(|it| it.exploration.runs).sum(), "run");
 
-    match (own.code(), &with(Code::Invalid)[..], &with(Code::Unknown)[..]) {
-        (None, [], []) => {
+    let alike: Vec<Like> = rows.iter().filter(|row| code(row) == code(deciding)).map(|row| row.0).collect();
+    let is_everywhere = scenario.like.is_none() && alike.len() == rows.len();
+    let place = if is_everywhere { String::new() } else { format!(" on {}", listed(&alike)) };
+
+    match (code(deciding), &deciding.1) {
+        (None, _) => {
             let claim = if own.sessions.must_be_serial() {
                 "equals a serial one"
             } else {
                 "passes the checks at its end"
             };
-            let mut all = rows.iter().flat_map(|(_, row)| row).chain([own]);
-            let has_deadlock = all.any(|it| it.exploration.errors.deadlocks() > 0);
+            let has_deadlock = searches().any(|it| it.exploration.errors.deadlocks() > 0);
             let but = if has_deadlock { ", but some have a deadlock" } else { "" };
             format!("Valid{place}: {file}, in {runs}. Each {claim}{but}.")
         }
-        (None, [], unknown) => format!("Valid on plait, but unknown on {}: {file}.", listed(unknown)),
-        (None, invalid, _) => format!("Valid on plait, but invalid on {}: {file}.", listed(invalid)),
-        (Some(Code::Invalid), ..) => {
-            format!("Invalid{place}: {file}, in run {}.", count(own.exploration.runs))
+        (Some(Code::Invalid), Ok(search)) => {
+            format!("Invalid{place}: {file}, in run {}.", count(search.exploration.runs))
         }
-        (Some(_), ..) => format!("Unknown{place}: {file}, after {runs}."),
+        (Some(_), _) => format!("Unknown{place}: {file}, after {runs}."),
     }
 }
 
-fn row_lines(own: &Explored, rows: &[Row]) -> Vec<String> {
-    let line = |like: Like, text: String| format!("  {like:6}  {:20}  {text}", like.description());
-    let other = |(like, row): &Row| {
-        line(
-            *like,
-            row.as_ref().map_or_else(|fail| format!("not explored: {}", fail.what), Explored::row_text),
-        )
-    };
-    rows.iter().map(other).chain([line(own.bounds.like, own.row_text())]).collect()
+fn row_line((like, search): &Row) -> String {
+    let text = search
+        .as_ref()
+        .map_or_else(|fail| format!("unknown, not explored: {}", fail.what), Explored::row_text);
+    format!("  {like:6}  {:20}  {text}", like.description())
 }
 
-/// The errors on the server that decides, after those on each other server that has had a further kind.
+/// The errors on the scenario's own server, after those on each other server that has had a further kind.
 fn error_lines(own: &Explored, others: &[&Explored]) -> Vec<String> {
     let is_new = |other: &&&Explored| {
         let is_own = |name| own.exploration.errors.0.get(name).is_some_and(|it| it.without_fault > 0);
@@ -306,61 +312,68 @@ fn error_lines(own: &Explored, others: &[&Explored]) -> Vec<String> {
     lines
 }
 
-fn advice(own: &Explored, rows: &[Row]) -> Vec<String> {
-    let scenario = &own.sessions.scenario;
-    let file = quoted(&scenario.name);
+/// The reasons of the searches whose verdict is unknown, each once.
+fn doubt_lines(searches: &[&Explored]) -> Vec<String> {
+    let unknown = || searches.iter().filter(|it| it.code() == Some(Code::Unknown));
 
     let mut lines = Vec::new();
-    if !rows.is_empty() || own.bounds.like != Like::Plait {
-        lines.extend(known_differences(scenario).iter().map(|line| format!("  {line}")));
+    for doubt in unknown().flat_map(|it| it.doubts()) {
+        if !lines.contains(doubt) {
+            lines.push(doubt.clone());
+        }
     }
-    if !rows.is_empty() && (scenario.uses(Service::Sql) || scenario.uses(Service::Cache)) {
-        lines.push(format!(
-            "  For your server's faults and exit code: plait test --explore --like innodb|galera {file}"
-        ));
+
+    if let Some(search) = unknown().find(|it| !it.differences.is_empty()) {
+        let finding = search.saved.iter().flatten().next().map(|file| file.to_string_lossy());
+        let file = finding.as_deref().unwrap_or(&search.sessions.scenario.name);
+        lines.push(ask_real_server(search.bounds.like, &quoted(file)));
     }
     lines
 }
 
-/// `own` decides the exit code.
-pub fn of(args: &Args, own: &Explored, rows: &[Row]) -> FileResult {
-    let others: Vec<&Explored> = rows.iter().flat_map(|(_, row)| row).collect();
-    let all = || others.iter().copied().chain([own]);
-    let invalid: Vec<Like> = all().filter(|it| it.finding().is_some()).map(|it| it.bounds.like).collect();
+/// The worst row decides. The last one is the scenario's own server, which always has a search.
+pub fn of(args: &Args, rows: &[Row]) -> FileResult {
+    let searches: Vec<&Explored> = rows.iter().flat_map(|(_, search)| search).collect();
+    let (own, others) = searches.split_last().expect("the scenario's own server has a search");
+    let deciding = worst(rows, code);
+    let invalid: Vec<Like> =
+        rows.iter().filter(|row| code(row) == Some(Code::Invalid)).map(|row| row.0).collect();
 
-    let mut paragraphs = vec![vec![headline(own, rows)]];
-    if !rows.is_empty() {
-        paragraphs[0].extend(row_lines(own, rows));
+    let mut paragraphs = vec![vec![headline(rows, deciding, own)]];
+    if rows.len() > 1 {
+        paragraphs[0].extend(rows.iter().map(row_line));
     }
 
-    // The server that decides is told first. A mistake in the file is the same on all.
-    let told = [own].into_iter().chain(others.iter().copied()).find(|it| it.code().is_some());
-    match told.map(|it| (it, &it.exploration.verdict)) {
-        Some((told, SearchVerdict::Invalid(finding))) => {
+    match deciding.1.as_ref().map(|it| (it, &it.exploration.verdict)) {
+        Ok((told, SearchVerdict::Invalid(finding))) => {
             paragraphs.push(told.finding_lines(finding, &invalid, args))
         }
-        Some((told, SearchVerdict::Unknown(why))) if told.bounds.like == own.bounds.like => {
+        Ok((told, SearchVerdict::Unknown(why))) if told.bounds.like == own.bounds.like => {
             paragraphs.push(vec![wrap(why, WIDTH)])
         }
-        Some((told, SearchVerdict::Unknown(why))) => {
+        Ok((told, SearchVerdict::Unknown(why))) => {
             paragraphs.push(vec![wrap(&format!("On {}: {why}", told.bounds.like), WIDTH)])
         }
-        _ => {}
+        Ok((_, SearchVerdict::Valid)) => {}
+        Err(fail) => paragraphs.push(vec![format!("On {}: {fail}", deciding.0)]),
     }
+    paragraphs.push(doubt_lines(&searches));
 
-    if own.code().is_none() {
-        paragraphs.push(error_lines(own, &others));
+    if code(deciding).is_none() {
+        paragraphs.push(error_lines(own, others));
         let heading = vec![format!("Tried on {}:", own.bounds.like)];
-        paragraphs.push([heading, own.bounds_lines(), own.untried_lines(), advice(own, rows)].concat());
+        paragraphs.push([heading, own.bounds_lines(), own.beyond_lines()].concat());
+    } else if rows.iter().any(|row| code(row) != code(deciding)) {
+        paragraphs.push(vec![CHOOSE_SERVER.to_owned()]);
     }
     paragraphs.retain(|lines| !lines.is_empty());
     let text = paragraphs.iter().map(|lines| lines.join("\n") + "\n").collect::<Vec<_>>().join("\n");
 
-    let server = |(like, row): &Row| match row {
-        Ok(explored) => explored.json(),
-        Err(fail) => json!({ "like": like, "verdict": verdict(Some(fail.code)), "error": fail.json() }),
+    let server = |row: &Row| match &row.1 {
+        Ok(search) => search.json(),
+        Err(fail) => json!({ "like": row.0, "verdict": verdict(code(row)), "error": fail.json() }),
     };
-    let mut details = own.json();
-    details["servers"] = rows.iter().map(server).chain([own.json()]).collect();
-    FileResult { file: own.sessions.scenario.name.clone(), code: own.code(), text, details }
+    let mut details = server(deciding);
+    details["servers"] = rows.iter().map(server).collect();
+    FileResult { file: own.sessions.scenario.name.clone(), code: code(deciding), text, details }
 }
