@@ -17,6 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import connections
 from measure import plait, run
 from publish import Table, markdown
 
@@ -55,7 +56,11 @@ def queries(_span: str) -> Rates:
         yield f"queries: {one['set']}", 1e3 / statistics.geometric_mean(case["plait_ms"] for case in one["cases"])
 
 
-PARTS: dict[str, Callable[[str], Rates]] = {"sql": sql, "cache": cache, "files": files, "queries": queries}
+def logins(_span: str) -> Rates:
+    return connections.rates(int(os.environ["PLAIT_PORT_BASE"]))
+
+
+PARTS: dict[str, Callable[[str], Rates]] = {"sql": sql, "cache": cache, "files": files, "queries": queries, "connections": logins}
 
 
 def measured(build: str, part: str, span: str) -> dict[str, float]:

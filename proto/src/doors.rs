@@ -121,12 +121,16 @@ pub fn with_loopback(address: Ipv4Addr) -> Vec<Ipv4Addr> {
     }
 }
 
-/// Builds a MySQL error packet to send instead of the greeting. It uses code 1047, which a node also returns
-/// when it has no majority.
+/// A node also returns this code when it has no majority.
 fn mysql_not_primary(why: &str) -> Vec<u8> {
+    mysql_refusal(1047, why)
+}
+
+/// Builds a MySQL error packet to send instead of the greeting.
+pub fn mysql_refusal(code: u16, why: &str) -> Vec<u8> {
     let length = u8::try_from(why.len() + 3).expect("a reason is shorter than 250 bytes");
     let mut packet = vec![length, 0, 0, 0, 0xff];
-    packet.extend_from_slice(&1047_u16.to_le_bytes());
+    packet.extend_from_slice(&code.to_le_bytes());
     packet.extend_from_slice(why.as_bytes());
     packet
 }

@@ -11,6 +11,7 @@ pub mod forwarded;
 pub mod local;
 pub mod login;
 pub mod meter;
+pub mod other_users;
 pub mod relay;
 pub mod status;
 pub mod tls;

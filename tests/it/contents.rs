@@ -257,12 +257,14 @@ fn the_tools_state_the_promise_in_force() {
             http(cluster, 1, "/readyz?verbose"),
         ]
     };
-    for text in said(&cluster) {
-        assert!(
-            text.contains("async in databases 1, 2") && !text.contains("nothing that was acknowledged"),
-            "{text}"
-        );
-    }
+    assert!(said(&cluster)[0].contains("nothing that was acknowledged is lost"));
+    cluster.shell("plait cache CONFIG SET repl-ack '1:async 2:async'").ok();
+    wait::until("each tool names the async databases", WAIT_MAX, || {
+        let is_right = |text: &String| {
+            text.contains("async in databases 1, 2") && !text.contains("nothing that was acknowledged")
+        };
+        said(&cluster).into_iter().find(|text| !is_right(text)).map_or(Ok(()), Err)
+    });
     assert!(http(&cluster, 1, "/readyz").ends_with("\r\n\r\nready\n"));
     run(cluster.command(&[]).args(["cache", "CONFIG", "SET", "repl-ack", "quorum"]), WAIT_MAX).ok();
     wait::until("every database is quorum", WAIT_MAX, || {

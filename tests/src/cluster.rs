@@ -102,6 +102,10 @@ pub fn generous_scale() -> String {
 pub fn generous(program: impl AsRef<std::ffi::OsStr>) -> Command {
     let mut command = Command::new(program);
     command.env("PLAIT_TIMING_SCALE", generous_scale());
+    // The tests log in with the public password, and such a system would draw a random one.
+    if !plait_system::sockets::can_tell_users() {
+        command.env("PLAIT_PASSWORD", "plait");
+    }
     command
 }
 

@@ -26,6 +26,14 @@ pub enum Door {
     Replica,
 }
 
+/// A password with which one client may not log in, although it is right.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BarredPassword {
+    pub password: &'static str,
+    /// The text of the error.
+    pub why: String,
+}
+
 #[derive(Debug)]
 pub struct Client {
     pub id: u64,
@@ -41,6 +49,7 @@ pub struct Client {
     pub(crate) user: Option<Arc<User>>,
     /// The name and password of the last login. The next primary needs them.
     pub(crate) login: Option<[Blob; 2]>,
+    pub(crate) barred_password: Option<BarredPassword>,
     /// True if the client goes to the next primary at a planned handover.
     pub(crate) moves: bool,
     /// Set while a client that has moved here rebuilds its state.
@@ -183,6 +192,7 @@ impl Client {
             name: Blob::default(),
             user: None,
             login: None,
+            barred_password: None,
             moves: false,
             resuming: None,
             waits_until: None,

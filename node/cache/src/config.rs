@@ -148,11 +148,14 @@ impl Config {
         Ok(())
     }
 
-    /// Gives the cache a memory bound in bytes. At the bound, the least recently used keys of `async` databases are
-    /// evicted. If there are none, writes are refused. `CONFIG SET` can override both rules.
+    /// Gives the cache a memory bound in bytes. At the bound, writes are refused, unless `CONFIG SET` has chosen a policy.
     pub fn give_memory_bound(&mut self, bytes: u64) {
         self.give("maxmemory", &bytes.min(i64::MAX as u64).to_string()).expect("it is in range");
-        self.give("maxmemory-async-policy", "allkeys-lru").expect("there is this policy");
+    }
+
+    /// Makes the databases 1 and 2 `async`, so that tests and the simulator's workloads meet both modes.
+    pub fn give_both_modes(&mut self) {
+        self.give("repl-ack", "quorum 1:async 2:async").expect("these are modes");
     }
 
     /// The policy of eviction that is in force for `async` databases.

@@ -49,6 +49,7 @@ pub mod zoo;
 pub use args::{Args, Pipeline};
 pub use cache::{Cache, Importer, Loss, News, OPEN_TIME_MAX};
 pub use change::Change;
+pub use client::BarredPassword;
 pub use client::Door;
 pub use facts::{Facts, Peer};
 pub use keyspace::{DATABASES, Keyspace};

@@ -27,7 +27,7 @@ pub(crate) use transaction::Rollback;
 use crate::args::{Args, Pipeline, is};
 use crate::batch::Message;
 use crate::cache::{Cache, OPEN_BYTES_MAX};
-use crate::client::{Client, Door};
+use crate::client::{BarredPassword, Client, Door};
 use crate::command::{Cx, Row, flag};
 use crate::config::Config;
 use crate::evict::Candidate;
@@ -199,6 +199,13 @@ impl Server {
         client.user = self.users.newcomer().cloned();
         client.moves = door == Door::Primary;
         self.clients.insert(id, Box::new(client));
+    }
+
+    /// Call it before the client's first command.
+    pub fn bar_password(&mut self, id: u64, barred: BarredPassword) {
+        if let Some(client) = self.clients.get_mut(&id) {
+            client.barred_password = Some(barred);
+        }
     }
 
     /// Logs a client in as the user `default`. The caller has checked its credentials. They are unknown here, so the
@@ -379,7 +386,7 @@ impl Server {
             self.scripts.budget = *budget;
             let waits_until = client.waits_until.take();
             match client.resuming.is_some() || is(&args[0], RESUME) {
-                true => self.resume(cache, client, time, args),
+                true => self.resume(cache, client, role, time, args),
                 false => self.run_command(cache, client, role, time, args),
             }
             *budget = self.scripts.budget;

@@ -3,7 +3,7 @@
 
 mod unix;
 
-use plait_proto::local;
+use plait_proto::{local, other_users};
 use socket2::{SockRef, TcpKeepalive};
 use std::future::Future;
 use std::io;
@@ -26,6 +26,16 @@ pub trait Net: Clone + Send + Sync + 'static {
         listener: &Self::Listener,
     ) -> impl Future<Output = io::Result<(Self::Stream, SocketAddr)>> + Send;
     fn connect(&self, to: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+
+    /// True if an accepted connection is that of [another user](other_users) of this machine.
+    fn is_other_user(&self, _client: &Self::Stream) -> bool {
+        false
+    }
+
+    /// Connects on behalf of such a user.
+    fn connect_for_other_user(&self, to: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send {
+        self.connect(to)
+    }
 }
 
 /// The kernel probes an idle connection after 60 s, then every 10 s, and closes it after nine probes without answer.
@@ -58,7 +68,11 @@ impl Net for Real {
     async fn listen(&self, at: &str) -> io::Result<Listener> {
         match unix(at) {
             Some(path) => local::listen(path).await.map(Listener::Unix),
-            None => TcpListener::bind(at).await.map(Listener::Tcp),
+            None => {
+                // The check takes a descriptor, which may be lacking when clients have come.
+                plait_system::sockets::can_tell_users();
+                TcpListener::bind(at).await.map(Listener::Tcp)
+            }
         }
     }
 
@@ -84,6 +98,18 @@ impl Net for Real {
             return local::connect(path).await.and_then(unix::Stream::new).map(Stream::Unix);
         }
         let stream = TcpStream::connect(to).await?;
+        stream.set_nodelay(true)?;
+        Ok(Stream::Tcp(stream))
+    }
+
+    fn is_other_user(&self, client: &Stream) -> bool {
+        matches!(client, Stream::Tcp(client) if other_users::is_other_user(client))
+    }
+
+    async fn connect_for_other_user(&self, to: &str) -> io::Result<Stream> {
+        // An address with a host's name is on another machine.
+        let Ok(server) = to.parse() else { return self.connect(to).await };
+        let stream = other_users::connect(server, true).await?;
         stream.set_nodelay(true)?;
         Ok(Stream::Tcp(stream))
     }

@@ -85,7 +85,12 @@ pub enum Input {
 #[derive(Debug, Clone)]
 pub enum CacheInput {
     /// The client has connected. `address` and `local` are the two ends of its connection.
-    Open { door: plait_cache::Door, address: String, local: String },
+    Open {
+        door: plait_cache::Door,
+        address: String,
+        local: String,
+        barred: Option<Box<plait_cache::BarredPassword>>,
+    },
     /// A batch of commands that arrived together. The next batch may follow once this batch is answered.
     Commands(plait_cache::Pipeline),
     /// The client has read its answers up to a [`Then::Drain`](plait_cache::Then::Drain).
@@ -290,7 +295,7 @@ pub struct Config {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CacheMode {
     Safe,
-    /// For tests: like `Safe`, but the primary also verifies the effects of its commands
+    /// For tests: like `Safe`, but the databases 1 and 2 are `async`, and the primary verifies the effects of its commands
     /// ([`plait_cache::Cache::keep_shadow`]).
     Checked,
     /// For teaching: behaves like Redis with Sentinel. All databases are `async`, and replicas serve reads

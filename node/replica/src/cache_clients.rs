@@ -99,7 +99,10 @@ impl CacheClients {
         server.budget = budget;
         let given = match mode {
             CacheMode::Classic => server.config.give("repl-ack", "async"),
-            CacheMode::Checked => server.config.give("enable-debug-command", "yes"),
+            CacheMode::Checked => {
+                server.config.give_both_modes();
+                server.config.give("enable-debug-command", "yes")
+            }
             CacheMode::Safe => Ok(()),
         };
         given.expect("this is a value of the parameter");

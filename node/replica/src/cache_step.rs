@@ -128,8 +128,11 @@ impl CacheStep {
         server.was_frozen(self.terms.frozen);
         for (at, id, arrival) in self.arrivals.drain(..) {
             match arrival {
-                Arrival::Input(CacheInput::Open { door, address, local }) => {
+                Arrival::Input(CacheInput::Open { door, address, local, barred }) => {
                     server.open(at, id, door, address, local);
+                    if let Some(barred) = barred {
+                        server.bar_password(id, *barred);
+                    }
                 }
                 Arrival::Input(CacheInput::Commands(commands)) => server.receive(at, id, commands),
                 Arrival::Input(CacheInput::Drained) => server.drained(id),

@@ -1,5 +1,6 @@
 //! The sockets of this machine, and the processes that have them.
 
+pub use crate::forms::peer::*;
 pub use crate::forms::sockets::*;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -77,7 +77,22 @@ fn count_while(ports: &[u16], name: &str, meanwhile: impl FnOnce(&dyn Fn())) {
     });
 }
 
+/// The clients of the primary's own port stay with that node, which is then a replica.
+fn the_own_port_goes_on_as_a_replica(cluster: &Cluster) {
+    let port = super::copy(cluster, cluster.leader());
+    let (mut client, mut subscriber) = (Stream::open(port), Stream::open(port));
+    client.ask("SET own 1\r\n", "+OK\r\n");
+    subscriber.ask("SUBSCRIBE own\r\n", "*3\r\n$9\r\nsubscribe\r\n$3\r\nown\r\n:1\r\n");
+
+    cluster.plait(&["failover", "cache"]).ok();
+    Stream::open(front(cluster)).ask("CLIENT REPLY SKIP\r\nPUBLISH own a\r\nINCR own\r\n", ":2\r\n");
+    client.ask("GET own\r\nINCR own\r\n", "$1\r\n2\r\n-READONLY");
+    subscriber.ask("", "*3\r\n$7\r\nmessage\r\n$3\r\nown\r\n$1\r\na\r\n");
+}
+
 pub fn no_connection_is_closed(cluster: &Cluster) {
+    the_own_port_goes_on_as_a_replica(cluster);
+
     let own = |node: u8| cluster.base + 20 + u16::from(node);
     let mut blocked = Stream::open(front(cluster));
     blocked.ask("BLPOP late 0\r\n", "");

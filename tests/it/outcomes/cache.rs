@@ -18,10 +18,10 @@ use refusals::Refusal;
 /// A `quorum` and an `async` database.
 const DATABASES: [u8; 2] = [0, 1];
 
-/// Loads the function. It also turns eviction off, which would remove acknowledged keys.
+/// Loads the function. It also makes the second database `async`.
 pub fn prepare(cluster: &Cluster) {
     let mut admin = Client::at(node_port(cluster, 1));
-    admin.ok("CONFIG SET maxmemory-async-policy noeviction");
+    admin.ok("CONFIG SET repl-ack 1:async");
     admin.ok_words(forms::load_function());
 }
 

@@ -42,7 +42,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use watches::{Abort, KeyChanges};
 
-/// The databases that acknowledge a write before its commit, by default.
+/// The databases that acknowledge a write before its commit, in [`plait_replica::CacheMode::Checked`].
 const ASYNC_DATABASES: [usize; 2] = [1, 2];
 /// The memory that a cache without keys counts as used.
 const EMPTY_BYTES: u64 = 1 << 20;

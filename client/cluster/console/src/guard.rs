@@ -3,11 +3,20 @@
 //! Any page in the user's browser can send requests to 127.0.0.1, and any user of the machine can connect. So a request
 //! must name this host, which stops DNS rebinding; it must not come from another origin; and data and actions need the
 //! token. The token is not a cookie, because browsers send a cookie to every port of a host.
+//! Other users of the machine can read the token in the command line of the browser, so they get no data even with it.
 
+use axum::Router;
+use axum::extract::connect_info::{ConnectInfo, Connected};
+use axum::extract::{Request, State};
 use axum::http::header::{AUTHORIZATION, HOST, ORIGIN};
 use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::middleware::{self, Next};
+use axum::response::{IntoResponse, Response};
+use axum::serve::IncomingStream;
 use plait_control::fail::Fail;
+use plait_control::other_users;
 use subtle::ConstantTimeEq;
+use tokio::net::TcpListener;
 
 /// The path with the page's code, which has no data.
 const PAGE: &str = "/";
@@ -73,6 +82,38 @@ impl Guard {
         }
         Ok(())
     }
+}
+
+#[derive(Clone)]
+struct Visitor {
+    is_other_user: bool,
+}
+
+impl Connected<IncomingStream<'_, TcpListener>> for Visitor {
+    fn connect_info(stream: IncomingStream<'_, TcpListener>) -> Visitor {
+        Visitor { is_other_user: other_users::is_other_user(stream.io()) }
+    }
+}
+
+async fn refuse_other_users(
+    State(private): State<&'static str>,
+    ConnectInfo(visitor): ConnectInfo<Visitor>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if !(visitor.is_other_user && request.uri().path().starts_with(private)) {
+        return next.run(request).await;
+    }
+    let fail = Fail::usage("this request is refused", "it comes from another user of this machine")
+        .next("open the address as the user who has started Plait")
+        .next("or use the address for other hosts: plait up --listen-address IP");
+    (StatusCode::UNAUTHORIZED, fail.json().to_string()).into_response()
+}
+
+/// Serves the routes. Those whose path begins with `private` are refused to the other users of this machine.
+pub async fn serve(listener: TcpListener, routes: Router, private: &'static str) -> std::io::Result<()> {
+    let routes = routes.layer(middleware::from_fn_with_state(private, refuse_other_users));
+    axum::serve(listener, routes.into_make_service_with_connect_info::<Visitor>()).await
 }
 
 #[cfg(test)]

@@ -71,7 +71,7 @@ pub async fn serve(place: Place) -> Res<()> {
     });
     let routes = routes::all(console);
     let serve = async |listener| match listener {
-        Some(listener) => axum::serve(listener, routes.clone()).await,
+        Some(listener) => guard::serve(listener, routes.clone(), "/api/").await,
         None => Ok(()),
     };
     let all = async { tokio::try_join!(serve(listeners.pop()), serve(listeners.pop())).map(drop) };

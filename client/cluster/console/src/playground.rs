@@ -112,7 +112,8 @@ pub async fn serve<H: Host>(
         let Some((kind, bytes)) = found else { return StatusCode::NOT_FOUND.into_response() };
         ([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "no-store")], bytes).into_response()
     };
-    axum::serve(listener, Router::new().fallback(answer).layer(DefaultBodyLimit::max(BODY_BYTES_MAX))).await
+    let routes = Router::new().fallback(answer).layer(DefaultBodyLimit::max(BODY_BYTES_MAX));
+    crate::guard::serve(listener, routes, "/api/file/").await
 }
 
 #[cfg(test)]

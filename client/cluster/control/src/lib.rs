@@ -17,7 +17,7 @@ pub mod service;
 pub mod size;
 pub mod version;
 
-pub use plait_proto::meter;
+pub use plait_proto::{meter, other_users};
 pub use plait_real as real;
 pub use plait_supervisor::{
     aim, attached, backups, clients, context, distribution, events, fail, faults, home, http, like,

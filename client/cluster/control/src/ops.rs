@@ -18,6 +18,7 @@ pub mod findings;
 pub mod hosts;
 pub mod init;
 pub mod mend;
+pub mod modes;
 pub mod node;
 pub mod owner;
 mod patience;

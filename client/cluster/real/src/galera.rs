@@ -41,7 +41,7 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
         let watch = asked.clone();
         async move { watch.look().await }
     });
-    keeper::pass_on(ports, network::address(*slot, port));
+    keeper::pass_on(&keeper, crate::Service::Sql, ports, network::address(*slot, port));
 
     if *slot == Slot::ALL[0] && copies(&keeper).iter().all(|copy| *copy == Copy::Empty) {
         watch.enter("installs its system tables");

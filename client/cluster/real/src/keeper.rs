@@ -6,9 +6,11 @@
 use crate::health::Health;
 use crate::plan::{self, NETWORK, UNITS};
 use crate::settings::Settings;
-use crate::{galera, gluster, network, redis, tools};
+use crate::{Service, galera, gluster, network, redis, tools};
 use axum::http::{StatusCode, Uri};
-use plait_supervisor::cluster::{self, Cluster};
+use plait_proto::doors::mysql_refusal;
+use plait_proto::other_users::{self, PUBLIC_PASSWORD};
+use plait_supervisor::cluster::{self, Cluster, USERS};
 use plait_supervisor::events::{self, Trouble};
 use plait_supervisor::fail::{Fail, Res};
 use plait_supervisor::home::Place;
@@ -24,6 +26,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::rc::Rc;
 use std::time::Duration;
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
@@ -37,6 +40,8 @@ const AS_NOBODY: [&str; 3] = ["--user", "--map-user=65534", "--map-group=65534"]
 /// Number of requests for the health that may wait.
 const REQUESTS_MAX: usize = 64;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
+/// Longest wait for a refused client to read why.
+const REFUSAL_MAX: Duration = Duration::from_secs(1);
 const BUFFER_BYTES: usize = 16 << 10;
 
 pub(crate) struct Keeper {
@@ -77,6 +82,8 @@ pub fn run(place: Place, unit: &str) -> Res<()> {
         listener.set_nonblocking(true).map(|()| listener)
     };
     let ports: Result<Vec<_>, _> = plan::listens(block, role, slot).into_iter().map(bind).collect();
+    // The clients are on the machine's own network, so the check of their users must be opened there too.
+    plait_system::sockets::can_tell_users();
     let (ports, holder) =
         (ports.map_err(unfit("can't listen"))?, network::enter(&place, role == Role::Gluster)?);
     let keeper = Rc::new(Keeper {
@@ -125,6 +132,20 @@ impl Keeper {
         Ok(command)
     }
 
+    /// The answer for the other users of this machine, if the service has the public password. A keeper can't see a
+    /// login, so it then refuses all their connections.
+    fn refusal(&self, service: Service) -> Option<Vec<u8>> {
+        if service == Service::Cache {
+            let is_public = self.settings.cache_password()? == PUBLIC_PASSWORD;
+            return is_public
+                .then(|| format!("-DENIED {}\r\n", other_users::refusal("cache.password")).into_bytes());
+        }
+
+        let (user, _) =
+            self.settings.users().into_iter().find(|(_, password)| password == PUBLIC_PASSWORD)?;
+        Some(mysql_refusal(1045, &other_users::refusal(&format!("{USERS}{user:.32}"))))
+    }
+
     /// Starts the server. When the keeper is told to stop, the server gets `ends_by`.
     pub fn spawn(&self, command: &mut Command, ends_by: Signal) -> Res<Child> {
         let child = command.spawn().map_err(unfit("can't start the server"))?;
@@ -166,19 +187,35 @@ pub(crate) fn text_of(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_default()
 }
 
-/// Serves each connection of a port in a task of its own.
+/// Serves each connection to a port of this service in a task of its own.
 pub(crate) fn accept<F: Future<Output = ()> + 'static>(
+    keeper: &Keeper,
+    service: Service,
     port: TcpListener,
     serve: impl Fn(TcpStream) -> F + 'static,
 ) {
+    let refusal = keeper.refusal(service);
     spawn_local(async move {
         loop {
-            match port.accept().await {
-                Ok((client, _)) => drop(spawn_local(serve(client))),
-                Err(_) => sleep(ACCEPT_AGAIN).await,
+            match (port.accept().await, &refusal) {
+                (Ok((client, _)), Some(refusal)) if other_users::is_other_user(&client) => {
+                    spawn_local(refuse(client, refusal.clone()));
+                }
+                (Ok((client, _)), _) => drop(spawn_local(serve(client))),
+                (Err(_), _) => sleep(ACCEPT_AGAIN).await,
             }
         }
     });
+}
+
+async fn refuse(mut client: TcpStream, refusal: Vec<u8>) {
+    let tell = async {
+        client.write_all(&refusal).await?;
+        client.shutdown().await?;
+        // Closing a socket with unread bytes resets the connection, and the client may then lose the refusal.
+        tokio::io::copy(&mut client, &mut tokio::io::sink()).await
+    };
+    let _ = tokio::time::timeout(REFUSAL_MAX, tell).await;
 }
 
 /// Copies bytes in both directions, until both sides have closed or one has failed.
@@ -189,9 +226,9 @@ pub(crate) async fn carry(mut client: TcpStream, mut server: TcpStream) {
 }
 
 /// Carries the clients of these ports to an address in the namespace.
-pub(crate) fn pass_on(ports: Vec<TcpListener>, to: SocketAddr) {
+pub(crate) fn pass_on(keeper: &Keeper, service: Service, ports: Vec<TcpListener>, to: SocketAddr) {
     for port in ports {
-        accept(port, move |client| async move {
+        accept(keeper, service, port, move |client| async move {
             if let Ok(server) = TcpStream::connect(to).await {
                 carry(client, server).await;
             }

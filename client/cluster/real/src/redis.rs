@@ -41,7 +41,12 @@ fn node(keeper: &Keeper) -> Node<'_> {
 
 pub(crate) async fn keep_server(keeper: Rc<Keeper>, ports: Vec<TcpListener>) -> Res<()> {
     let Keeper { place, slot, dir, .. } = &*keeper;
-    keeper::pass_on(ports, address(*slot, keeper.block.port(&REPLICA, *slot)));
+    keeper::pass_on(
+        &keeper,
+        crate::Service::Cache,
+        ports,
+        address(*slot, keeper.block.port(&REPLICA, *slot)),
+    );
     // A primary that has lost its disk would empty its replicas. It stays away until the Sentinels have replaced it.
     let has_data = |other: Slot| {
         ["redis/dump.rdb", "redis/appendonlydir"]

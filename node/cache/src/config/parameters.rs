@@ -143,7 +143,7 @@ pub static PARAMETERS: &[Parameter] = &[
     row("auto-aof-rewrite-min-size", "67108864", Bytes(0, LONG)),
     row("aof-use-rdb-preamble", "yes", YesNo),
     // Replication. The cluster's log replaces Redis's mechanism.
-    row("repl-ack", "quorum 1:async 2:async", Other(kind::acknowledgement)),
+    row("repl-ack", "quorum", Other(kind::acknowledgement)),
     row("replicaof", "", Text).or("slaveof").fixed(),
     row("replica-read-only", "yes", YesNo).or("slave-read-only"),
     row("replica-serve-stale-data", "yes", YesNo).or("slave-serve-stale-data"),

@@ -120,7 +120,9 @@ fn refusal(context: Context, why: Denied, name: &str) -> Fail {
 impl Cx<'_> {
     /// Logs the client in. `args` is the command that requests the login.
     pub(crate) fn log_in(&mut self, name: &[u8], password: &[u8], args: Args) -> Result<(), Fail> {
+        let barred = self.client.barred_password.as_ref().filter(|it| it.password.as_bytes() == password);
         match self.server.users.login(name, password) {
+            Some(_) if let Some(barred) = barred => return Err(format!("WRONGPASS {}", barred.why).into()),
             Some(user) => {
                 self.client.user = Some(Arc::clone(user));
                 self.client.login = Some([name.into(), password.into()]);

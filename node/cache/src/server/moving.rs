@@ -48,7 +48,7 @@ const REPLIES_OFF: u64 = 4;
 const SKIPS_REPLY: u64 = 8;
 const CACHING: u64 = 16;
 
-/// The messages that this node has delivered since it became the primary.
+/// The messages that this node has delivered since it became the primary, or handed over.
 #[derive(Debug)]
 pub(super) struct Missed {
     /// The hash chain at that time. A client that left with the same chain has missed exactly these messages.
@@ -191,7 +191,10 @@ impl Server {
     /// [may move](Self::may_move_clients). Each gets [`Then::Drain`], and then its commands with [`End::Moved`]. The
     /// first step lets commands arrive that are on their way.
     pub fn move_clients(&mut self, cache: &mut Cache, now: Mono) -> Vec<Sent> {
-        self.role = Role::Replica;
+        if std::mem::replace(&mut self.role, Role::Replica) == Role::Primary {
+            // The clients of this node's own port come back to it, as those of a replica.
+            self.begin_to_keep_messages(cache, now);
+        }
         let leaving: Vec<u64> = self.clients.values().filter(|it| it.can_move()).map(|it| it.id).collect();
         for id in leaving {
             let client = &self.clients[&id];
@@ -219,7 +222,7 @@ impl Server {
         }
     }
 
-    /// Call it before the first command of a new primary.
+    /// Call it when the role changes, before the next message.
     pub(super) fn begin_to_keep_messages(&mut self, cache: &Cache, now: Mono) {
         let until = now + MISSED_TIME_MAX;
         self.missed = Some(Missed { chain: cache.chain(), until, messages: Vec::new(), bytes: 0 });
@@ -238,12 +241,19 @@ impl Server {
     }
 
     /// Runs [`RESUME`], or one of the rebuilding commands after it. An error ends the connection.
-    pub(super) fn resume(&mut self, cache: &mut Cache, client: &mut Client, now: u64, args: Args) {
+    pub(super) fn resume(
+        &mut self,
+        cache: &mut Cache,
+        client: &mut Client,
+        role: Role,
+        now: u64,
+        args: Args,
+    ) {
         let start = client.out.bytes.len();
         let state = match client.resuming.take() {
-            None => read(args).filter(|_| client.door == Door::Primary).ok_or(SYNTAX),
+            None => read(args).ok_or(SYNTAX),
             Some(state) => {
-                self.run_command(cache, client, Role::Primary, now, args);
+                self.run_command(cache, client, role, now, args);
                 // No rebuilding command waits, so one that does was not sent by a primary.
                 let waits = client.blocked.is_some() || self.scripts.of(client.id).is_some();
                 if waits || client.out.bytes.get(start) == Some(&b'-') {

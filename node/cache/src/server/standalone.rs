@@ -33,6 +33,7 @@ impl Default for Standalone {
         let mut cache = Cache::new(0);
         let mut server = Server::new(0);
         server.scripts.compiled_bytes_max = u64::MAX;
+        server.config.give_both_modes();
         server.refresh(&mut cache);
         Standalone { server, cache, loaded: Rc::default() }
     }

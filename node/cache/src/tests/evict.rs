@@ -54,10 +54,12 @@ fn keys_without_a_time_stay_although_few_have_one() {
     }
 }
 
-/// A cache with the bound of a new cluster, and room for 100 kB.
+/// A cache with room for 100 kB, whose `async` databases 1 and 2 evict.
 fn bounded() -> Pair {
     let mut pair = Pair::new();
     pair.server.config.give_memory_bound(EMPTY_BYTES + 100_000);
+    pair.server.config.give_both_modes();
+    pair.server.config.give("maxmemory-async-policy", "allkeys-lru").unwrap();
     pair.open(1);
     pair
 }
@@ -126,10 +128,19 @@ fn large_values_do_not_outrun_the_eviction_of_small_keys() {
 }
 
 #[test]
-fn a_cache_without_a_given_bound_evicts_nothing() {
-    let mut pair = Pair::new();
-    pair.open(1);
-    send(&mut pair, &format!("CONFIG SET maxmemory {}", EMPTY_BYTES + 100_000));
-    assert!(fill(&mut pair, 1) > 1000);
-    assert_eq!(pair.server.stats.evicted, 0);
+fn no_database_evicts_until_a_policy_is_set() {
+    for modes in [None, Some("async")] {
+        for db in 0..crate::DATABASES {
+            let mut pair = Pair::new();
+            pair.server.config.give_memory_bound(EMPTY_BYTES + 100_000);
+            pair.open(1);
+            assert!(!pair.server.config.is_async(db));
+            if let Some(modes) = modes {
+                send(&mut pair, &format!("CONFIG SET repl-ack {modes}"));
+            }
+
+            assert!(fill(&mut pair, db) > 1000 && fill(&mut pair, (db + 1) % crate::DATABASES) > 1990);
+            assert_eq!(pair.server.stats.evicted, 0, "database {db}");
+        }
+    }
 }

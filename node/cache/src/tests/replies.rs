@@ -80,7 +80,7 @@ fn a_write_of_unknown_outcome_is_not_answered_with_an_error() {
 #[test]
 fn only_acknowledged_writes_that_were_not_committed_are_lost() {
     let mut pair = pair();
-    pair.text(1, "SET a 1\nSELECT 1\nSET committed 1");
+    pair.text(1, "CONFIG SET repl-ack 1:async\nSET a 1\nSELECT 1\nSET committed 1");
     assert_eq!(uncommitted(&mut pair, 1, "SET page hello")[0].bytes, b"+OK\r\n");
     assert_eq!(uncommitted(&mut pair, 2, "SET a 2\nSELECT 1\nSET unanswered 1"), []);
     pair.primary.leads(None);

@@ -61,7 +61,8 @@ impl<N: Net> Door<N> {
     pub async fn next(&self) -> (Conn<N::Stream>, SocketAddr) {
         let permit = self.room.clone().acquire_owned().await.expect("the semaphore is never closed");
         let (inner, from) = self.accept().await;
-        let place = Arc::new(Place { permit: Mutex::new(Some(permit)), ..Place::default() });
+        let is_other_user = self.net.is_other_user(&inner);
+        let place = Arc::new(Place { permit: Mutex::new(Some(permit)), is_other_user, ..Place::default() });
         let unknown = self.unknown_max.map(|span| Box::pin(sleep(span)));
         (Conn { inner, first: Some(Box::pin(sleep(self.silence_max))), unknown, place }, from)
     }
@@ -107,6 +108,8 @@ impl<N: Net> Door<N> {
 pub struct Place {
     permit: Mutex<Option<OwnedSemaphorePermit>>,
     known: AtomicBool,
+    /// See [`Net::is_other_user`].
+    pub is_other_user: bool,
     /// True after a wrong password. It is locked while a password is checked.
     pub has_guessed: tokio::sync::Mutex<bool>,
 }

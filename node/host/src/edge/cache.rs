@@ -73,7 +73,8 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
     });
     task::spawn_in(tasks, async move {
         loop {
-            let (stream, from) = door.accept().await;
+            let (stream, address) = door.accept().await;
+            let from = Peer { address, is_other_user: door.net().is_other_user(&stream) };
             let Some(place) = port.enter(&port.places) else {
                 refuse(stream).await;
                 continue;
@@ -83,9 +84,9 @@ pub(super) fn serve<N: Net>(shared: &Shared, kind: cache::Door, door: Door<N>, t
                 tokio::select! {
                     biased;
                     ended = port.admit(net, stream, from, &place) => if let Err(error) = ended {
-                        tracing::debug!(%from, %error, "a connection to the cache ended");
+                        tracing::debug!(from = %address, %error, "a connection to the cache ended");
                     },
-                    () = end.notified() => tracing::debug!(%from, "a client of the cache was sent away"),
+                    () = end.notified() => tracing::debug!(from = %address, "a client of the cache was sent away"),
                 }
             });
         }
@@ -103,6 +104,14 @@ fn name(kind: cache::Door) -> &'static str {
         cache::Door::Primary => "cache",
         cache::Door::Replica => "replica",
     }
+}
+
+/// The other end of a client's connection.
+#[derive(Clone, Copy)]
+struct Peer {
+    address: SocketAddr,
+    /// See [`Net::is_other_user`].
+    is_other_user: bool,
 }
 
 /// A port of this node.
@@ -139,7 +148,7 @@ impl Port {
         &self,
         net: N,
         mut stream: N::Stream,
-        from: SocketAddr,
+        from: Peer,
         place: &Place,
     ) -> io::Result<()> {
         let Some(tls) = &self.tls else { return self.carry(net, &mut stream, from, place).await };
@@ -162,7 +171,7 @@ impl Port {
         &self,
         net: N,
         stream: &mut dyn Socket,
-        from: SocketAddr,
+        from: Peer,
         place: &Place,
     ) -> io::Result<()> {
         if self.kind == cache::Door::Replica {
@@ -201,7 +210,7 @@ impl Port {
                 biased;
                 () = async {}, if self.cuts.cut(primary) => Carried::Refused,
                 () = self.cuts.until_cut(primary) => Carried::Closed,
-                carried = self.pass_on(&net, stream, &mut relay, primary, deadline) => carried?,
+                carried = self.pass_on(&net, stream, from, &mut relay, primary, deadline) => carried?,
             };
             match carried {
                 Carried::Left | Carried::Closed => return Ok(()),
@@ -236,6 +245,7 @@ impl Port {
         &self,
         net: &N,
         mut client: &mut dyn Socket,
+        from: Peer,
         relay: &mut Relay,
         primary: Slot,
         deadline: Instant,
@@ -245,7 +255,14 @@ impl Port {
             Some((CacheRoute::Tunnel(address), dialer)) => (address, Some(dialer)),
             Some((CacheRoute::Unknown, _)) => return Ok(Carried::Refused),
         };
-        let connected = timeout(CONNECT_MAX * self.scale, net.connect(&address)).await;
+        let connect = async {
+            if from.is_other_user {
+                net.connect_for_other_user(&address).await
+            } else {
+                net.connect(&address).await
+            }
+        };
+        let connected = timeout(CONNECT_MAX * self.scale, connect).await;
         let Ok(Ok(node)) = connected else { return Ok(Carried::Refused) };
         let replaced = async { drop(self.doors.leader().wait_for(|leader| *leader != Some(primary)).await) };
         let Some(dialer) = dialer else { return relay.carry(&mut client, node, replaced, deadline).await };

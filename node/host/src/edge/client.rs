@@ -41,6 +41,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         home: sql.database.clone(),
         collation: sql.collation,
         globals: sql.globals.clone(),
+        connections_max: host.connections_max["sql"],
         ..plait_sql::Client::default()
     };
     let client =

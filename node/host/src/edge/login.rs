@@ -6,6 +6,7 @@
 use super::accept::Place;
 use super::brake::Brake;
 use plait_proto::login;
+use plait_proto::other_users::{self, PUBLIC_PASSWORD};
 use plait_wire::mysql::{Stored, auth};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -41,6 +42,10 @@ impl Users {
             *has_guessed = true;
             self.brake.wrong();
             return Err(Status::unauthenticated(format!("access denied for user '{user}'")));
+        }
+        if place.is_other_user && password == PUBLIC_PASSWORD {
+            let why = other_users::refusal(&format!("sql.users.{user}"));
+            return Err(Status::unauthenticated(format!("access denied for user '{user}': {why}")));
         }
         place.is_known();
         Ok(())

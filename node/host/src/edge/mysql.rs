@@ -165,9 +165,10 @@ impl MysqlDoor {
                 continue;
             };
             let shared = shared.clone();
+            let is_other_user = door.net().is_other_user(&stream);
             task::spawn(async move {
                 let end = place.end();
-                let client = Talk::new(shared, stream, from.ip(), place);
+                let client = Talk::new(shared, stream, from.ip(), is_other_user, place);
                 let ended = tokio::select! {
                     biased;
                     ended = client.run() => ended,
@@ -192,6 +193,8 @@ struct Talk<S> {
     host: String,
     /// Present until the first login, which takes `host` from it.
     address: Option<PendingAddress>,
+    /// See [`Net::is_other_user`].
+    is_other_user: bool,
     place: Place,
     conn: Connection,
     out: Vec<u8>,
@@ -257,7 +260,7 @@ impl<S> Drop for Talk<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
-    fn new(shared: Arc<MysqlDoor>, stream: S, peer: IpAddr, place: Place) -> Talk<S> {
+    fn new(shared: Arc<MysqlDoor>, stream: S, peer: IpAddr, is_other_user: bool, place: Place) -> Talk<S> {
         let mut salt = [0; 20];
         sys::random(&mut salt);
         let packet_bytes_max = shared.packet_bytes_max;
@@ -272,6 +275,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             stream: Socket::Plain(stream),
             host: peer.to_string(),
             address,
+            is_other_user,
             place,
             conn,
             out,

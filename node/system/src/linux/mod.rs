@@ -3,6 +3,7 @@
 pub mod file;
 pub mod machine;
 pub mod memory;
+pub mod peer;
 pub mod process;
 pub mod sockets;
 pub mod tag;

@@ -63,9 +63,9 @@ async fn carry(keeper: &Keeper, mut client: TcpStream, to: SocketAddr) -> io::Re
 
 pub(super) fn pass_on(keeper: &Rc<Keeper>, ports: Vec<TcpListener>, to: SocketAddr) {
     for port in ports {
-        let keeper = keeper.clone();
-        keeper::accept(port, move |client| {
-            let keeper = keeper.clone();
+        let shared = keeper.clone();
+        keeper::accept(keeper, crate::Service::Cache, port, move |client| {
+            let keeper = shared.clone();
             async move { drop(carry(&keeper, client, to).await) }
         });
     }

@@ -105,7 +105,7 @@ impl Node<'_> {
         let follows = if slot == primary { "no one".to_owned() } else { self.address(primary) };
         format!(
             "# Written at each start of {slot}/redis; changes here are lost. Add yours with `plait up --redis-conf FILE`.\n\
-             maxmemory {memory}\nmaxmemory-policy allkeys-lru\n\n{own}\n\n{fixed}dbfilename dump.rdb\nreplicaof {follows}\n"
+             maxmemory {memory}\n\n{own}\n\n{fixed}dbfilename dump.rdb\nreplicaof {follows}\n"
         )
     }
 

@@ -46,7 +46,9 @@ pub(crate) async fn keep(keeper: Rc<Keeper>, mut ports: Vec<TcpListener>) -> Res
     keeper::report(ports.pop().expect("a port for the health"), move |_| look(asked.clone(), told.clone()));
     let (chosen, primary) = watch::channel(Chosen::now(&keeper.place).primary);
     let clients = ports.pop().expect("a port for clients");
-    keeper::accept(clients, move |client| carry(passing.clone(), client, primary.clone()));
+    keeper::accept(&keeper, crate::Service::Cache, clients, move |client| {
+        carry(passing.clone(), client, primary.clone())
+    });
     loop {
         sleep(LOOK_EVERY).await;
         let now = Chosen::now(&keeper.place).primary;

@@ -23,8 +23,8 @@ use crate::task::spawn_local;
 use plait_aim::sql::{Begun, Overheard};
 use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
-use plait_proto::forwarded;
 use plait_proto::relay::{Carried, Relay, buffer_bytes};
+use plait_proto::{forwarded, other_users};
 use plait_wire::mysql::follow::packet_bytes;
 use routes::Routes;
 use std::cell::{Cell, RefCell};
@@ -89,6 +89,9 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 
 /// Listens on all forwarding doors of the cluster.
 pub(super) fn bind(place: &Place, block: Block) -> Res<Vec<(Passage, Vec<TcpListener>)>> {
+    // The check of a client's user takes a descriptor, which may be lacking when clients have come.
+    plait_system::sockets::can_tell_users();
+
     let addresses = Exposure::of(place).addresses();
     let passages = DOORS.into_iter().filter_map(|door| match door.kind {
         Kind::PassedOn { to, ready, refusal } => Some(Passage { door, to, ready, refusal }),
@@ -257,6 +260,7 @@ impl Open {
 
     /// Finds a node for a client and forwards its bytes. If no node takes the client in time, refuses it.
     async fn carry(&self, mut client: TcpStream) {
+        let is_other_user = other_users::is_other_user(&client);
         let _ = client.set_nodelay(true);
         let is_tls = self.takes_tls.get() && begins_handshake(&client).await;
 
@@ -270,7 +274,7 @@ impl Open {
             let carried = tokio::select! {
                 biased;
                 _ = closings.changed() => Ok(Carried::Left),
-                carried = self.forward(&mut client, relay.as_mut(), (slot, ended), deadline) => carried,
+                carried = self.forward(&mut client, is_other_user, relay.as_mut(), (slot, ended), deadline) => carried,
             };
             self.update(|routes| routes.connections[slot.at()] -= 1);
             match carried {
@@ -313,6 +317,7 @@ impl Open {
     async fn forward(
         &self,
         client: &mut TcpStream,
+        is_other_user: bool,
         relay: Option<&mut Relay>,
         (slot, ended): (Slot, u64),
         deadline: Instant,
@@ -320,8 +325,8 @@ impl Open {
         let is_redis = self.real() == Some(Service::Cache);
         let to = if is_redis { &doors::REPLICA } else { self.passage.to };
         let address = local(self.supervisor.block().port(to, slot));
-        let Ok(Ok(mut node)) = timeout(READY_MAX * self.scale.get(), TcpStream::connect(address)).await
-        else {
+        let connect = other_users::connect(address, is_other_user);
+        let Ok(Ok(mut node)) = timeout(READY_MAX * self.scale.get(), connect).await else {
             return Ok(Carried::Refused);
         };
         let _ = node.set_nodelay(true);

@@ -5,18 +5,18 @@
 //! messages without sending a command; if too many messages are queued, it is disconnected.
 //! If the client is a [`relay`](plait_proto::relay), the answers are sent in frames.
 
-use super::Port;
+use super::{Peer, Port};
 use crate::edge::places::Place;
 use crate::edge::watch_memory;
 use crate::inbox::Asked;
 use bytes::{Buf, BytesMut};
 use plait_base::Budget;
+use plait_proto::other_users::{self, PUBLIC_PASSWORD};
 use plait_proto::relay::{GREETING, Kind};
 use plait_replica::CacheInput;
-use plait_replica::cache::{End, Pipeline, Sent, Then};
+use plait_replica::cache::{BarredPassword, End, Pipeline, Sent, Then};
 use plait_wire::resp::{Commands, Limits, Parser};
 use std::io;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
@@ -70,7 +70,7 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     port: &Port,
     door: plait_replica::cache::Door,
     stream: S,
-    from: SocketAddr,
+    from: Peer,
     place: &Place,
     first: &[u8],
 ) -> io::Result<Option<Vec<u8>>> {
@@ -78,7 +78,10 @@ pub(super) async fn serve<S: AsyncRead + AsyncWrite>(
     let waiting = Arc::new(AtomicUsize::new(0));
     let to =
         Outbox { to, waiting: Arc::clone(&waiting), end: place.end(), budget: port.doors.budget.clone() };
-    let input = CacheInput::Open { door, address: from.to_string(), local: port.local.clone() };
+    let public = || BarredPassword { password: PUBLIC_PASSWORD, why: other_users::refusal("cache.password") };
+    let barred = from.is_other_user.then(|| Box::new(public()));
+    let input =
+        CacheInput::Open { door, address: from.address.to_string(), local: port.local.clone(), barred };
     let (reader, writer) = tokio::io::split(stream);
     let mut talk = Talk {
         port,

@@ -1,8 +1,9 @@
 //! Lets a client in: checks its password against a user of the configuration, or against a user that SQL has created.
 
 use super::Talk;
+use plait_proto::other_users::{self, PUBLIC_PASSWORD};
 use plait_sql::{self as store, StepResult, Value};
-use plait_wire::mysql::{Login, Stored};
+use plait_wire::mysql::{Login, Stored, auth};
 use std::io;
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -56,6 +57,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 let host = self.host.clone();
                 self.conn.deny(&login, &host, &mut self.out);
                 return Ok(());
+            }
+            Ok(Some(account)) if self.is_other_user && auth::is(PUBLIC_PASSWORD, &account.password) => {
+                let why = other_users::refusal(&format!("sql.users.{}", login.user));
+                let message = format!("Access denied for user '{}'@'{}': {why}", login.user, self.host);
+                Err(store::Error::Sql { code: 1045, state: "28000", message })
             }
             Ok(Some(Account { locked: true, .. })) => {
                 let message =
