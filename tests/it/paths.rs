@@ -17,7 +17,7 @@ use plait_client::faults::{
     signed_span as _, signed_text as _, span as _, ways as _,
 };
 use plait_client::home::{
-    FileSystem as _, Lock as _, Place as _, close as _, file_system as _, home as _, make_dir as _,
+    FileSystem as _, Lock as _, Place as _, file_system as _, home as _, make_dir as _,
     names as _, replace as _, write as _,
 };
 use plait_client::http::{Answer as _, get as _};

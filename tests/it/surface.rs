@@ -3,7 +3,6 @@
 //! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
 //! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, the items of its client library, and its image's defaults.
 //! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
-//! docs/internals/releases.md says how the list of a release is written.
 
 mod stories;
 

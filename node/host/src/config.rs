@@ -6,6 +6,7 @@
 mod knobs;
 mod ports;
 mod setting;
+mod workable;
 
 pub use knobs::{KNOBS, Knob};
 pub use ports::PortMap;
@@ -442,6 +443,7 @@ impl Config {
             return Err(Error::Value { key: "nodes".into(), value: self.nodes.to_string(), why });
         }
         self.only_the_known_get_in()?;
+        workable::check(&self)?;
         Ok(self)
     }
 

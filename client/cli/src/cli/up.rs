@@ -10,6 +10,9 @@ pub struct UpArgs {
     pub timing_scale: Option<u32>,
     /// Settings as `KEY=VALUE`.
     pub set: Vec<String>,
+    pub unset: Vec<String>,
+    /// Settings that the cluster does not keep. No option gives them.
+    pub once: Vec<String>,
 }
 
 #[derive(Args)]
@@ -17,12 +20,15 @@ struct Typed {
     /// First of the cluster's 100 ports, or 0 for any free ones; the cluster keeps them
     #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
     port_base: Option<u16>,
-    /// Factor for all ticks and leases, for a busy machine
+    /// Factor for all ticks and leases, for a busy machine; the cluster keeps it
     #[arg(long, value_name = "N")]
     timing_scale: Option<u32>,
-    /// Set a key of the nodes' configuration for this start, as in limits.lease=500ms; nodes that run are restarted
+    /// Set a key of the nodes' configuration, as in limits.lease=500ms; the cluster keeps it, and nodes that run are restarted
     #[arg(long, value_name = "KEY=VALUE")]
     set: Vec<String>,
+    /// Take a setting back, so that the key has its default again
+    #[arg(long, value_name = "KEY")]
+    unset: Vec<String>,
     /// Number of nodes of a new cluster: 3, or 1 [default: 3]
     #[arg(long, value_name = "N")]
     nodes: Option<u8>,
@@ -82,6 +88,7 @@ impl FromArgMatches for UpArgs {
             port_base,
             timing_scale,
             mut set,
+            unset,
             nodes,
             owner,
             foreground,
@@ -99,7 +106,7 @@ impl FromArgMatches for UpArgs {
         set.extend(init_dir.map(|dir| format!("init_dir={dir}")));
         set.extend(init_ids.map(|ids| format!("init_ids={ids}")));
         set.extend(real.settings());
-        Ok(UpArgs { port_base, timing_scale, set })
+        Ok(UpArgs { port_base, timing_scale, set, unset, once: Vec::new() })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

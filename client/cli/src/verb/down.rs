@@ -9,7 +9,12 @@ pub use down::{BUSY_MAX, end, only_me};
 pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
     let backups = plait_backup::repository::whereabouts(&ctx.place);
     let was_attached = ctx.place.is_attached();
-    let Down { ended, was_deleted } = down::down(&ctx.control(), wipe).await?;
+    let Down { ended, was_deleted, kept } = down::down(&ctx.control(), wipe).await?;
+    if !kept.is_empty() {
+        let dir = ctx.place.dir();
+        ctx.say.note(&format!("{} stays, with what Plait has not made: {}", dir.display(), kept.join(", ")));
+    }
+
     let name = &ctx.place.name;
     ctx.say.result(
         "down",

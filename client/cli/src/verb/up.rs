@@ -45,7 +45,13 @@ impl Prepared {
 pub(crate) async fn prepare(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<Prepared> {
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
     let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
-    let mut options = up::Options { port_base, timing_scale: args.timing_scale, set: args.set.clone() };
+    let mut options = up::Options {
+        port_base,
+        timing_scale: args.timing_scale,
+        set: args.set.clone(),
+        unset: args.unset.clone(),
+        once: args.once.clone(),
+    };
     let seed = seed.with_flags(&mut options.set);
     let is_foreground = take_flag(&mut options.set, "foreground=").is_some();
 

@@ -1,7 +1,9 @@
 //! The nodes' settings, and the configuration that is generated for each node from them and from `cluster.toml`.
 //!
 //! A flag overrides a `PLAIT_…` variable, the variable overrides the file, and the file overrides the default.
+//! `plait up` also stores its flags in the file.
 
+pub mod effects;
 mod login;
 
 pub use crate::programs::sibling;
@@ -77,14 +79,70 @@ pub fn variable(key: &str) -> String {
     format!("PLAIT_{}", key.replace('.', "_").to_ascii_uppercase())
 }
 
-/// Parses text as a TOML number or boolean, or else keeps it as a string.
-fn from_text(key: &str, text: &str) -> toml::Value {
+/// Parses text as a TOML number or boolean if that prints as the same text. So the password `007` stays as it is.
+fn from_text(text: &str) -> toml::Value {
     match (text.parse::<i64>(), text.parse::<bool>()) {
-        _ if key == crate::exposure::ADVERTISE_HOST || key == "sql.time_zone" => text.into(),
-        (Ok(n), _) => toml::Value::Integer(n),
+        (Ok(n), _) if n.to_string() == text => toml::Value::Integer(n),
         (_, Ok(truth)) => toml::Value::Boolean(truth),
         _ => toml::Value::String(text.to_owned()),
     }
+}
+
+/// Fails unless a cluster can have this key. `place` says where it was found.
+pub(crate) fn check_key(keys: &[Key], key: &str, place: &str) -> Res<()> {
+    if keys.iter().any(|known| known.key == key)
+        || key.strip_prefix(USERS).is_some_and(|user| !user.is_empty())
+    {
+        return Ok(());
+    }
+
+    let why = if is_derived(key) {
+        "it belongs to one node and follows from the rest".to_owned()
+    } else {
+        format!("no node has a key `{key}` ({place})")
+    };
+    let mut fail = Fail::usage(format!("`{key}` can't be set for a cluster"), why);
+    if let Some(near) = nearest(key, keys.iter().map(|known| known.key.as_str()).chain(OWN_KEYS)) {
+        fail = fail.next(format!("did you mean `{near}`?"));
+    }
+    Err(fail.next("list all keys: plait config show"))
+}
+
+/// Refuses a setting that was added to the end of the file, where TOML takes it for a user with all privileges.
+fn check_users(cluster: &Cluster, keys: &[Key]) -> Res<()> {
+    let names = || keys.iter().map(|known| known.key.as_str()).chain(OWN_KEYS).chain([REAL]);
+    for (name, value, line) in cluster.listed_users() {
+        let is_misspelt = !value.is_str() && nearest(&name, names()).is_some();
+        let is_short = names().any(|key| key.split_once('.').is_some_and(|(_, rest)| rest == name));
+        if names().any(|key| key == name) || is_short || is_misspelt || name.starts_with(USERS) {
+            let why = format!(
+                "line {line} is below [sql.users], so it would make a user '{name}' with all privileges"
+            );
+            return Err(Fail::usage(format!("`{name}` is in the wrong place in cluster.toml"), why)
+                .next(
+                    "for a setting, move it above the first line that begins with [, and write its whole key",
+                )
+                .next(format!("for a user of that name, write there: \"{USERS}{name}\" = \"PASSWORD\"")));
+        }
+    }
+    Ok(())
+}
+
+/// Reads settings that are written as `KEY=VALUE`.
+pub(crate) fn read_flags(keys: &[Key], flags: &[String]) -> Res<Vec<Setting>> {
+    let read = |flag: &String| {
+        let (key, text) = flag.split_once('=').ok_or_else(|| {
+            Fail::usage(format!("`--set {flag}` has no `=`"), "a setting is a key and a value")
+                .next("write --set KEY=VALUE")
+        })?;
+        let key = key.trim().to_owned();
+        check_key(keys, &key, "--set")?;
+
+        let is_password = key.starts_with(USERS) || key == crate::exposure::CACHE_PASSWORD;
+        let value = if is_password { text.into() } else { from_text(text.trim()) };
+        Ok(Setting { key, value, origin: Origin::Flag })
+    };
+    flags.iter().map(read).collect()
 }
 
 /// Collects the values that are set for the nodes, each with its source. Refuses keys that do not exist.
@@ -94,48 +152,23 @@ pub fn settings(
     flags: &[String],
     env: &dyn Fn(&str) -> Option<String>,
 ) -> Res<Vec<Setting>> {
-    let known = |key: &str| keys.iter().any(|k| k.key == key) || key.starts_with(USERS);
+    check_users(cluster, keys)?;
+
     let mut found: BTreeMap<String, (toml::Value, Origin)> = BTreeMap::new();
-    let unknown = |key: &str, place: &str| {
-        let why = if is_derived(key) {
-            "it belongs to one node and follows from the rest".to_owned()
-        } else {
-            format!("no node has a key `{key}` ({place})")
-        };
-        let fail = Fail::usage(format!("`{key}` can't be set for a cluster"), why);
-        let all = keys.iter().map(|k| k.key.as_str()).chain(OWN_KEYS);
-        let fail = match nearest(key, all) {
-            Some(near) => fail.next(format!("did you mean `{near}`?")),
-            None => fail,
-        };
-        fail.next("list all keys: plait config show")
-    };
     for (key, value) in cluster.rest.iter().filter(|(key, _)| *key != REAL) {
-        if !known(key) {
-            return Err(unknown(key, "cluster.toml"));
-        }
+        check_key(keys, key, "cluster.toml")?;
         found.insert(key.clone(), (value.clone(), Origin::File));
     }
     for key in keys {
         let name = variable(&key.key);
         if let Some(text) = env(&name) {
-            found.insert(key.key.clone(), (from_text(&key.key, &text), Origin::Env(name)));
+            found.insert(key.key.clone(), (from_text(&text), Origin::Env(name)));
         }
     }
-    for flag in flags {
-        let (key, text) = flag.split_once('=').ok_or_else(|| {
-            Fail::usage(format!("`--set {flag}` has no `=`"), "a setting is a key and a value")
-                .next("write --set KEY=VALUE")
-        })?;
-        if !known(key.trim()) {
-            return Err(unknown(key.trim(), "--set"));
-        }
-        // A password stays text, even if it looks like a number.
-        let user = key.trim().starts_with(USERS);
-        let value =
-            if user { toml::Value::String(text.to_owned()) } else { from_text(key.trim(), text.trim()) };
-        found.insert(key.trim().to_owned(), (value, Origin::Flag));
+    for Setting { key, value, origin } in read_flags(keys, flags)? {
+        found.insert(key, (value, origin));
     }
+
     let mut settings: Vec<Setting> =
         found.into_iter().map(|(key, (value, origin))| Setting { key, value, origin }).collect();
     crate::exposure::complete(&mut settings)?;

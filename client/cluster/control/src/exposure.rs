@@ -11,7 +11,8 @@ use std::net::{Ipv4Addr, TcpListener};
 /// Sets the password of SQL and of the cache.
 pub const PASSWORD_VARIABLE: &str = "PLAIT_PASSWORD";
 pub(crate) const VARIABLES: [&str; 3] = [PASSWORD_VARIABLE, "PLAIT_LISTEN_ADDRESS", "PLAIT_ADVERTISE_HOST"];
-const CACHE_PASSWORD: &str = "cache.password";
+pub(crate) const CACHE_PASSWORD: &str = "cache.password";
+const FIRST_USER: &str = "sql.users.plait";
 const CACHE_TLS: &str = "cache.tls";
 const HOST_BYTES_MAX: usize = 253;
 
@@ -25,18 +26,20 @@ fn setting(key: &str, value: &str) -> Setting {
 
 /// Gives the cluster's first SQL user and its cache this password. Call `save` to write the file.
 pub(crate) fn set_password(cluster: &mut Cluster, password: &str) {
-    match cluster.rest.keys().find(|key| key.starts_with(USERS)) {
-        Some(user) => cluster.keep(&[setting(user, password)]),
-        None => cluster.keep_users(&[setting(&format!("{USERS}plait"), password)]),
-    }
-    cluster.keep(&[setting(CACHE_PASSWORD, password)]);
+    let user = cluster.rest.keys().find(|key| key.starts_with(USERS)).map_or(FIRST_USER, String::as_str);
+    cluster.keep(&[setting(user, password), setting(CACHE_PASSWORD, password)]);
 }
 
-/// A cluster that serves other hosts keeps the cache's password, as it keeps those of SQL.
-pub(crate) fn keep_cache_password(cluster: &mut Cluster, settings: &[Setting]) {
-    if let Some(password) = text(settings, LISTEN_ADDRESS).and(text(settings, CACHE_PASSWORD)) {
+/// Gives a random password to each service that would have the public one. Call `save` to write the file.
+pub(crate) fn draw_passwords(cluster: &mut Cluster) -> Res<()> {
+    let password = crate::home::secret()?;
+    if !cluster.rest.keys().any(|key| key.starts_with(USERS)) {
+        cluster.keep(&[setting(FIRST_USER, &password)]);
+    }
+    if !cluster.rest.contains_key(CACHE_PASSWORD) {
         cluster.keep(&[setting(CACHE_PASSWORD, &password)]);
     }
+    Ok(())
 }
 
 fn check_passwords(settings: &[Setting], address: Ipv4Addr) -> Res<()> {
@@ -49,7 +52,7 @@ fn check_passwords(settings: &[Setting], address: Ipv4Addr) -> Res<()> {
 
     let users = || settings.iter().filter(|it| it.key.starts_with(USERS));
     if users().next().is_none() {
-        return Err(lacks("SQL", "sql.users.plait"));
+        return Err(lacks("SQL", FIRST_USER));
     }
     if let Some(user) = users().find(|it| plain(&it.value).is_empty()) {
         return Err(lacks("SQL", &user.key));

@@ -3,7 +3,7 @@
 //! Only its owner can enter a cluster's directory. So programs of other users need the mounts in another place.
 
 use crate::cluster::{MOUNTS, Setting};
-use crate::fail::{Fail, Res};
+use crate::fail::{Code, Fail, Res};
 use crate::home::Place;
 use crate::slot::Slot;
 use std::path::{Path, PathBuf};
@@ -29,13 +29,32 @@ pub fn check(settings: &[Setting]) -> Res<()> {
     }
 }
 
+fn cannot_mount(directory: &Path, why: impl ToString) -> Fail {
+    Fail::unfit(format!("the files can't be mounted in {}", directory.display()), why.to_string())
+        .next(format!("choose another directory: --set {MOUNTS}=DIR"))
+}
+
+/// Fails if the mounts are to move to a place that has a user's files.
+pub fn check_free(place: &Place, slots: &[Slot], settings: &[Setting]) -> Res<()> {
+    let next = next(place, settings);
+    if [place.mounts(), place.usual_mounts()].contains(&next) {
+        return Ok(());
+    }
+
+    for point in slots.iter().map(|slot| next.join(slot.to_string())) {
+        let has_files = plait_mount::clear(&point).and_then(|_| plait_mount::has_files(&point));
+        if has_files.map_err(|error| cannot_mount(&next, error))? {
+            let why = format!("{} exists, and Plait has not made it; nothing was changed", point.display());
+            return Err(Fail { code: Code::Unsafe, ..cannot_mount(&next, why) });
+        }
+    }
+    Ok(())
+}
+
 /// Prepares the mount points while no node runs. Returns a note for each one in which files were found.
 pub fn prepare(place: &Place, slots: &[Slot], settings: &[Setting]) -> Res<Vec<String>> {
     let (before, next) = (place.mounts(), next(place, settings));
-    let unfit = |error: plait_mount::Error| {
-        Fail::unfit(format!("the files can't be mounted in {}", next.display()), error.to_string())
-            .next(format!("choose another directory: --set {MOUNTS}=DIR"))
-    };
+    let unfit = |error| cannot_mount(&next, error);
     let mut notes = Vec::new();
     for slot in slots {
         let (before, point) = (before.join(slot.to_string()), next.join(slot.to_string()));

@@ -20,7 +20,7 @@ pub mod network;
 pub mod plan;
 mod production;
 mod redis;
-mod settings;
+pub mod settings;
 pub mod single;
 pub mod sql;
 mod tools;

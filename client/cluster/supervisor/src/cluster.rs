@@ -12,6 +12,7 @@ mod disks;
 pub use crate::setting::{Key, Origin, Setting};
 pub use disks::{put_aside, refuse_two_empty};
 
+use crate::exposure::{ADVERTISE_HOST, LISTEN_ADDRESS};
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::Block;
@@ -35,6 +36,9 @@ pub const REAL: &str = "real";
 pub const USERS: &str = "sql.users.";
 /// For a cluster, this key names the directory with the mounts of all nodes. For a node, it names its own mount.
 pub const MOUNTS: &str = "files.directory";
+/// The keys that name a directory, a port or an address. Two clusters can't share those.
+const ADDRESSES: [&str; 6] =
+    [MOUNTS, LISTEN_ADDRESS, ADVERTISE_HOST, "advertise_ports", "proxy.sql_port", "proxy.cache_port"];
 
 /// The content of `cluster.toml`.
 #[derive(Debug, Clone, PartialEq)]
@@ -132,16 +136,12 @@ impl Cluster {
         Ok(Cluster { id, born, base, rest: flat, text: text.to_owned() })
     }
 
-    /// A new cluster with the settings of another one's file, whose nodes will get their data from a backup. The place of
-    /// the mounts is not taken over, because the other cluster may still use it. Nor is the address for other hosts.
+    /// A new cluster with the settings of another one's file, whose nodes will get their data from a backup. It does not
+    /// take over the other one's addresses.
     pub fn like(text: &str) -> Res<Cluster> {
-        let id = Cluster::new(Cluster::parse(text)?.base)?.id;
-        let mut document: toml_edit::DocumentMut = text.parse().expect("it was parsed a moment ago");
-        document.remove(MOUNTS);
-        document.get_mut("files").and_then(|files| files.as_table_like_mut()?.remove("directory"));
-        document.remove(crate::exposure::LISTEN_ADDRESS);
-        document["id"] = toml_edit::value(id);
-        Cluster::parse(&document.to_string())
+        let mut cluster = Cluster::parse(text)?.successor()?;
+        ADDRESSES.into_iter().for_each(|key| cluster.forget(key));
+        Ok(cluster)
     }
 
     /// A new cluster that takes the place of this one, with all its settings.
@@ -174,6 +174,23 @@ impl Cluster {
             ))
         };
         found.iter().filter(|(_, values)| differ(values)).filter_map(sentence).collect()
+    }
+
+    /// The keys below a line `[sql.users]`, with their values and the numbers of their lines.
+    pub fn listed_users(&self) -> Vec<(String, toml::Value, usize)> {
+        let document = toml_edit::Document::parse(&self.text).expect("a loaded cluster is TOML");
+        let users = document.get("sql").and_then(|sql| sql.get("users")).or(document.get("sql.users"));
+        let mut found = BTreeMap::new();
+        if let Some(table) = users.and_then(toml_edit::Item::as_table).filter(|table| !table.is_dotted()) {
+            spellings("", table, &mut found);
+        }
+
+        let entry = |(name, values): (String, Vec<&toml_edit::Value>)| {
+            let line = crate::text::line_at(&self.text, values.first()?.span()?.start).0;
+            let value = self.rest.get(&format!("{USERS}{name}"))?.clone();
+            Some((name, value, line))
+        };
+        found.into_iter().filter_map(entry).collect()
     }
 
     pub fn block(&self) -> Block {
@@ -221,28 +238,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// Copies SQL users and the default collation from command-line flags into the file's text, so that they still
-    /// hold at the next start. Call `save` to write the file.
-    pub fn keep_users(&mut self, settings: &[Setting]) {
-        let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
-        for Setting { key, value, origin } in settings {
-            if let (Some(user), Origin::Flag) = (key.strip_prefix(USERS), origin) {
-                document["sql"]["users"][user] = toml_edit::value(value.as_str().unwrap_or_default());
-                self.rest.insert(key.clone(), value.clone());
-            }
-            if key == COLLATION.0 && *origin == Origin::Flag {
-                document.get_mut("sql").and_then(|sql| sql.as_table_like_mut()?.remove("collation"));
-                document[COLLATION.0] = toml_edit::value(value.as_str().unwrap_or_default());
-                self.rest.insert(key.clone(), value.clone());
-            }
-        }
-        self.text = document.to_string();
-    }
-
     /// Puts these settings into the file's text. Call `save` to write the file.
     pub fn keep(&mut self, settings: &[Setting]) {
         let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
         for Setting { key, value, .. } in settings {
+            // Of two spellings, the one that is not replaced might count.
+            let mut found = BTreeMap::new();
+            spellings("", document.as_table(), &mut found);
+            if found.get(key).is_some_and(|values| values.len() > 1) {
+                erase(document.as_table_mut(), key);
+            }
+
             let mut new: toml_edit::Value = value.to_string().parse().expect("a value prints as TOML");
             match written(document.as_table_mut(), key) {
                 Some(old) => {
@@ -259,10 +265,7 @@ impl Cluster {
     /// Takes a setting out of the file's text. Call `save` to write the file.
     pub fn forget(&mut self, key: &str) {
         let mut document: toml_edit::DocumentMut = self.text.parse().expect("a loaded cluster is TOML");
-        document.remove(key);
-        if let Some((table, key)) = key.split_once('.') {
-            document.get_mut(table).and_then(|table| table.as_table_like_mut()?.remove(key));
-        }
+        erase(document.as_table_mut(), key);
         self.rest.remove(key);
         self.text = document.to_string();
     }
@@ -327,6 +330,17 @@ fn written<'a>(table: &'a mut dyn toml_edit::TableLike, key: &str) -> Option<&'a
         "" => item.as_value_mut(),
         rest => written(item.as_table_like_mut()?, rest.strip_prefix('.')?),
     })
+}
+
+/// Removes a dotted key in each of its spellings.
+fn erase(table: &mut dyn toml_edit::TableLike, key: &str) {
+    table.remove(key);
+    for (name, item) in table.iter_mut() {
+        let rest = key.strip_prefix(name.get()).and_then(|rest| rest.strip_prefix('.'));
+        if let Some((rest, inner)) = rest.zip(item.as_table_like_mut()) {
+            erase(inner, rest);
+        }
+    }
 }
 
 /// A value as text, without the quotes of a string.

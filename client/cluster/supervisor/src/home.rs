@@ -3,6 +3,8 @@
 //! All files of a cluster are in its own directory, including the supervisor's socket. So removing that directory
 //! removes the whole cluster.
 
+mod contents;
+
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use std::fs::{DirBuilder, File, Permissions, TryLockError};
@@ -260,11 +262,7 @@ pub fn make_dir(path: &Path) -> Res<()> {
 
 /// Recursively removes other users' permissions from a directory, skipping `except`. Symbolic links are not
 /// followed. Files that disappear in the meantime are ignored.
-pub fn close(path: &Path, except: &Path) -> Res<()> {
-    close_except(path, &[except])
-}
-
-pub fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
+fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
     if except.contains(&path) {
         return Ok(());
     }
@@ -408,7 +406,7 @@ mod tests {
             std::fs::set_permissions(&file, Permissions::from_mode(0o644)).expect("it is ours");
         }
         std::os::unix::fs::symlink(&outside, dir.join("link")).expect("a link");
-        close(&home.join("old"), &except).expect("it is ours");
+        close_except(&home.join("old"), &[&except]).expect("it is ours");
         let mode = |path: &Path| std::fs::metadata(path).expect("it is there").mode() & 0o777;
         assert_eq!((mode(&dir), mode(&dir.join("n1.toml"))), (0o700, 0o600));
         assert_eq!(mode(&outside), 0o644, "a link leads to what is not the cluster's");

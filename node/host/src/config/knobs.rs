@@ -118,7 +118,7 @@ knobs! {
     "cache.auth" cache.auth: "clients of the cache need a password; off = nobody does, on this machine only";
     "cache.password" cache.password: "password of the cache's user `default`";
     "cache.tls" cache.tls: "the cache's ports also take clients with TLS, if SQL does; the certificate is the same";
-    "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it `async` databases lose unused keys, then writes get OOM; 0 = its share of host.memory_bytes_max";
+    "cache.memory_bytes_max" cache.memory_bytes_max: "memory for the cache's keys; beyond it writes get OOM; 0 = its share of host.memory_bytes_max";
     "cache.classic" cache.classic: "the cache loses writes and shows old values, as Redis with Sentinel does";
     "files.mount" files.mount: "mount the shared files, where the system has FUSE";
     "files.directory" files.directory: "where they are mounted; set for a cluster, it gets one directory for each node";

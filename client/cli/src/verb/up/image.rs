@@ -62,7 +62,11 @@ pub async fn run(words: Vec<String>) -> Res<ExitCode> {
     if options.settings.iter().any(|setting| setting.starts_with(ZONE)) {
         seed.birth.flags.push(format!("{ZONE}={}", system_zone.unwrap_or("UTC")));
     }
-    args.set = [defaults, options.settings, args.set].concat();
+
+    // As in MariaDB's image, the server's options end when they are taken out of the Compose file.
+    let key_of = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
+    args.once = [defaults, options.settings].concat();
+    args.once.retain(|flag| args.set.iter().all(|own| key_of(own) != key_of(flag)));
 
     clients::forget_defaults(&ctx.place);
     seed.client_user = Some(variables.client_user());

@@ -55,14 +55,14 @@ fn a_user_that_was_set_once_stays_set() {
         let mut first = cluster(more);
         let flags = ["sql.users.ann=0123 #\"".to_owned(), "timing_scale=2".to_owned()];
         let told = settings(&first, &keys(), &flags, &|_| None).expect("all known");
-        first.keep_users(&told);
+        first.keep(&told);
         let again = Cluster::parse(first.text()).expect("it is well formed");
         assert_eq!(again.rest, first.rest);
         let told = settings(&again, &keys(), &[], &|_| None).expect("all known");
         let find = |key: &str| told.iter().find(|s| s.key == key).and_then(|s| s.value.as_str());
         assert_eq!(find("sql.users.ann"), Some("0123 #\""));
         assert_eq!(find("sql.users.bob").is_some(), more.contains("bob"));
-        assert!(!again.rest.contains_key("timing_scale"), "any other flag is for one start");
+        assert_eq!(again.rest["timing_scale"], 2.into());
         assert!(again.text().contains("# A cluster of Plait."), "comments stay");
     }
 }
@@ -131,4 +131,53 @@ fn a_kept_setting_replaces_its_line_in_any_spelling() {
         cluster.keep(&[Setting { key: key.into(), value: 9.into(), origin: Origin::Flag }]);
         assert_eq!(cluster.text(), format!("{head}{kept}"));
     }
+}
+
+#[test]
+fn a_setting_is_forgotten_in_each_spelling() {
+    for lines in [
+        "\"limits.store.id_block\" = 1\n",
+        "limits.store.id_block = 1\n",
+        "[limits]\nstore.id_block = 1\n",
+        "[limits.store]\nid_block = 1\n",
+        "limits = { \"store.id_block\" = 1 }\n",
+        "\"limits.store.id_block\" = 1\n[limits.store]\nid_block = 2\n",
+    ] {
+        let mut changed = cluster(lines);
+        changed.keep(&[Setting {
+            key: "limits.store.id_block".into(),
+            value: 3.into(),
+            origin: Origin::Flag,
+        }]);
+        assert_eq!(Cluster::parse(changed.text()).expect("TOML").rest["limits.store.id_block"], 3.into());
+
+        changed.forget("limits.store.id_block");
+        assert_eq!(Cluster::parse(changed.text()).expect("TOML").rest, cluster("").rest, "{lines}");
+    }
+}
+
+#[test]
+fn a_setting_below_the_users_makes_no_user() {
+    let read = |line: &str| {
+        settings(&cluster(&format!("[sql.users]\nann = \"a\"\n{line}\n")), &keys(), &[], &|_| None)
+    };
+    for line in [
+        "timing_scale = 4",
+        "timing_scale = \"4\"",
+        "timing_scal = 4",
+        "power = false",
+        "port_base = 13400",
+        "real = \"sql\"",
+        "limits.lease = \"1s\"",
+        "\"limits.lease\" = \"1s\"",
+        "lease = \"1s\"",
+        "sql.users.bob = \"b\"",
+    ] {
+        let fail = read(line).expect_err(line);
+        assert!(fail.why.contains("line 14 is below [sql.users]"), "{fail}");
+    }
+    for line in ["bob = 1234", "\"bob.smith\" = \"b\"", "powers = \"b\""] {
+        read(line).expect(line);
+    }
+    settings(&cluster("\"sql.users.power\" = \"b\"\n"), &keys(), &[], &|_| None).expect("it is meant");
 }

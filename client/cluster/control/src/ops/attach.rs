@@ -96,7 +96,8 @@ pub async fn attach(ctx: &Context, dir: &Path, port_base: Option<u16>) -> Res<At
     reach_one(&attachment).await?;
     step.done("");
 
-    [place.run(), place.dir().join("logs")].iter().try_for_each(|dir| home::make_dir(dir))?;
+    place.make()?;
+    home::make_dir(&place.dir().join("logs"))?;
     let _only = down::only_me(place)?;
     let last = place.exists().then(|| Cluster::load(place)).transpose()?;
     if last.as_ref().is_some_and(|last| !place.is_attached() || last.id != cluster.id) {

@@ -3,6 +3,7 @@
 use crate::cluster::{self, Cluster, Key, Origin, Setting};
 use crate::context::Context;
 use crate::fail::{Fail, Res};
+use crate::real;
 use crate::slot::Slot;
 use crate::supervise::talk;
 use std::collections::BTreeMap;
@@ -51,7 +52,7 @@ pub fn check(ctx: &Context) -> Res<usize> {
         return Err(Fail::usage("a setting is ignored", conflicts.join("\n"))
             .next("keep one of those lines, and delete the other"));
     }
-    effective(ctx, &cluster::node_toml(&ctx.place, &cluster, &settings, Slot::ALL[0])).map(|_| settings.len())
+    accepted(ctx, &cluster, &settings).map(|()| settings.len())
 }
 
 pub async fn values(ctx: &Context) -> Res<Values> {
@@ -96,8 +97,12 @@ fn lines(
             None if *set == key.default || key.key == "power" => Origin::Default,
             _ => Origin::Flag,
         };
-        let unscaled = (set != effective).then(|| set.clone());
-        lines.push(Line { key: key.clone(), value: effective.clone(), unscaled, origin });
+        let (value, unscaled) =
+            match real::settings::left_to(&key.key, origin == Origin::Default, &cluster.real()) {
+                Some(service) => (format!("({}'s own)", real::program(service)), None),
+                None => (effective.clone(), (set != effective).then(|| set.clone())),
+            };
+        lines.push(Line { key: key.clone(), value, unscaled, origin });
     }
     let users = settings.iter().filter(|setting| setting.key.starts_with("sql.users."));
     lines.extend(users.map(|user| Line {
@@ -109,24 +114,27 @@ fn lines(
     lines
 }
 
-/// True if two texts mean the same value: a node writes `true` for `on`, and `4MiB` for `4194304`.
+/// True if two texts mean the same value.
 fn same(written: &str, read: &str) -> bool {
-    let plain = |text: &str| {
-        let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-        let factor = match unit {
-            "KiB" => 1_u64 << 10,
-            "MiB" => 1 << 20,
-            "GiB" => 1 << 30,
-            _ => 1,
-        };
-        match (text, number.parse::<u64>()) {
-            ("on", _) => "true".to_owned(),
-            ("off", _) => "false".to_owned(),
-            (_, Ok(n)) if unit.is_empty() || factor > 1 => n.saturating_mul(factor).to_string(),
-            _ => text.to_owned(),
-        }
+    canonical(written) == canonical(read)
+}
+
+/// One spelling for each value: a node writes `true` for `on`, and `4MiB` for `4194304`.
+pub(crate) fn canonical(text: &str) -> String {
+    let digits = text.replace('_', "");
+    let (number, unit) = digits.split_at(digits.find(|c: char| !c.is_ascii_digit()).unwrap_or(digits.len()));
+    let factor = match unit.trim() {
+        "KiB" => 1_u64 << 10,
+        "MiB" => 1 << 20,
+        "GiB" => 1 << 30,
+        _ => 1,
     };
-    plain(written) == plain(read)
+    match (&*text.to_ascii_lowercase(), number.parse::<u64>()) {
+        ("on" | "true", _) => "true".to_owned(),
+        ("off" | "false", _) => "false".to_owned(),
+        (_, Ok(n)) if unit.is_empty() || factor > 1 => n.saturating_mul(factor).to_string(),
+        _ => text.to_owned(),
+    }
 }
 
 /// A configuration key whose value would change if the running nodes were restarted.
@@ -175,6 +183,11 @@ fn effective(ctx: &Context, text: &str) -> Res<BTreeMap<String, Value>> {
     effective_in(ctx, &cluster::sibling("plait-node")?, text)
 }
 
+/// Fails if a node would refuse these settings.
+pub(super) fn accepted(ctx: &Context, cluster: &Cluster, settings: &[Setting]) -> Res<()> {
+    effective(ctx, &cluster::node_toml(&ctx.place, cluster, settings, Slot::ALL[0])).map(drop)
+}
+
 /// Fails if this program would refuse the configuration.
 pub(super) fn accepted_by(ctx: &Context, program: &Path, text: &str) -> Res<()> {
     effective_in(ctx, program, text).map(drop)
@@ -182,7 +195,7 @@ pub(super) fn accepted_by(ctx: &Context, program: &Path, text: &str) -> Res<()> 
 
 fn effective_in(ctx: &Context, program: &Path, text: &str) -> Res<BTreeMap<String, Value>> {
     let output = asked(program, text)?.map_err(|why| {
-        Fail::usage("a value of the configuration can't be used", why)
+        Fail::usage("a value of the configuration can't be used", why.replace("plait-node: /dev/stdin: ", ""))
             .next(format!(
                 "correct it in {}, in the environment or in the command",
                 ctx.place.config().display()

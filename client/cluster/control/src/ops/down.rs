@@ -43,21 +43,23 @@ pub struct Down {
     pub ended: Vec<String>,
     /// True if the cluster's directory was gone before its processes.
     pub was_deleted: bool,
+    /// Names of the user's own files, which stay in a directory that was wiped.
+    pub kept: Vec<String>,
 }
 
-/// Stops the cluster. With `wipe`, also removes its directory.
+/// Stops the cluster. With `wipe`, also removes its files.
 pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
     let place = &ctx.place;
-    if !place.exists() && !place.run().exists() {
+    if !place.is_own() {
         // The cluster's processes may still run and hold the ports. They would exit by themselves, but not at once.
         let left = end_lost(place)?;
         return if left.is_empty() {
-            Err(place.missing())
+            Err(place.check_own().err().filter(|_| place.exists()).unwrap_or_else(|| place.missing()))
         } else {
-            Ok(Down { ended: left, was_deleted: true })
+            Ok(Down { ended: left, was_deleted: true, kept: Vec::new() })
         };
     }
-    crate::home::make_dir(&place.run())?;
+    place.make()?;
     let lock = only_me(place)?;
     let step =
         ctx.step("stop", if place.is_attached() { "detaching" } else { "stopping the nodes gracefully" });
@@ -68,15 +70,16 @@ pub async fn down(ctx: &Context, wipe: bool) -> Res<Down> {
         _ => ended.join(", "),
     });
     drop(lock);
-    let dir = place.dir();
+
+    let mut kept = Vec::new();
     if wipe {
-        let step = ctx.step("wipe", format!("removing {}", dir.display()));
+        let step = ctx.step("wipe", format!("removing {}", place.dir().display()));
         crate::mounts::remove(place);
-        crate::home::remove_tree(&dir)?;
+        kept = place.remove()?;
         crate::operation::journal::remove(place)?;
         step.done("");
     }
-    Ok(Down { ended, was_deleted: false })
+    Ok(Down { ended, was_deleted: false, kept })
 }
 
 /// Ends all processes of a cluster, and returns their names.
@@ -178,11 +181,19 @@ fn end_lost(place: &Place) -> Res<Vec<String>> {
             return Err(immortal(name, process));
         }
     }
+    // A folder of the user's may have this name now. Its programs, and its empty folders, are none of the cluster's.
+    if all.is_empty() && place.check_own().is_err() {
+        return Ok(Vec::new());
+    }
+
     let site = end_programs(place)?.then(|| "the site".to_owned());
+    let has_mounts = place.mounts().exists();
     clear_mounts(place)?;
     // The mount points could not be removed when the cluster's directory was deleted, so remove them now.
-    crate::mounts::remove(place);
-    [place.mounts(), place.dir()].into_iter().for_each(|dir| drop(std::fs::remove_dir(dir)));
+    if has_mounts {
+        crate::mounts::remove(place);
+        [place.mounts(), place.dir()].into_iter().for_each(|dir| drop(std::fs::remove_dir(dir)));
+    }
     Ok(all.into_iter().map(|(name, _)| name).chain(site).collect())
 }
 

@@ -134,12 +134,10 @@ fn settings(cluster: &Cluster, flags: &[String]) -> Res<Vec<Setting>> {
         .next("use a cluster without --real"));
     }
     let mut all = cluster::settings(cluster, &cluster::keys()?, flags, &|_| None)?;
-    // A password stays text, even if it looks like a number.
-    let typed =
-        flags.iter().rev().filter_map(|flag| flag.split_once('=')).find(|it| it.0.trim() == CACHE_PASSWORD);
-    all.retain(|setting| setting.key != CACHE_PASSWORD);
-    let mut passwords =
-        vec![(CACHE_PASSWORD.to_owned(), typed.map_or_else(home::secret, |it| Ok(it.1.into()))?)];
+    let mut passwords = Vec::new();
+    if !all.iter().any(|setting| setting.key == CACHE_PASSWORD) {
+        passwords.push((CACHE_PASSWORD.to_owned(), home::secret()?));
+    }
     if !all.iter().any(|setting| setting.key.starts_with(USERS)) {
         passwords.push((format!("{USERS}plait"), home::secret()?));
     }

@@ -5,14 +5,12 @@
 
 use super::owner::{self, Removal};
 use super::{down, up};
-use crate::cluster::{Cluster, Origin, Setting, USERS};
+use crate::cluster::{Cluster, Origin, Setting};
 use crate::context::Context;
-use crate::exposure::LISTEN_ADDRESS;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::{ANY_BASE, DEFAULT_BASE};
 use crate::process::Process;
-use crate::real::choice::Choice;
 use std::fs::File;
 use std::time::Duration;
 
@@ -49,14 +47,13 @@ pub async fn if_new(
         return Ok(());
     }
 
-    // A wrong setting must not wait for a long load.
+    // A wrong setting, or a folder in the way, must not wait for a long load.
+    place.check_own()?;
     let mut options = options.clone();
     let owner = owner::take_flag(&mut options.set)?;
     options.set.splice(..0, birth.settings.iter().map(|(key, value)| format!("{key}={value}")));
-    let mut flags = options.set.clone();
-    Choice::take(&mut flags)?;
     let mut planned = Cluster::new(DEFAULT_BASE)?;
-    up::settings(place, &mut planned, &flags, false)?;
+    up::settings::Changes::of(&options)?.apply(&ctx.silent(), &mut planned, false)?;
     let _reservation = up::find_block(ctx, &options, &mut planned, true)?;
 
     let staging = ctx.at(Place::new(place.home.join(STAGING), &place.name)?).silent();
@@ -66,15 +63,14 @@ pub async fn if_new(
             Fail::state("the cluster is being made", "another `plait up` loads its files")
                 .next("wait for that")
         })?;
-    if staging.place.run().exists() {
+    if staging.place.is_own() {
         down::down(&staging, true).await?;
     }
 
     options.port_base = Some(ANY_BASE);
-    options.set.extend_from_slice(&birth.flags);
-    options.set.push(format!("{LISTEN_ADDRESS}=127.0.0.1"));
-    options.set.extend(["proxy.sql_port=0", "proxy.cache_port=0"].map(str::to_owned));
-    options.set.extend(birth.has_consecutive_ids.then(|| CONSECUTIVE_IDS.to_owned()));
+    options.once.extend_from_slice(&birth.flags);
+    options.once.extend(up::UNSEEN.map(str::to_owned));
+    options.once.extend(birth.has_consecutive_ids.then(|| CONSECUTIVE_IDS.to_owned()));
     owner::appoint(&staging.place, Process::myself(), Removal::Nothing)?;
     let filled = async {
         Box::pin(up::up(&staging, &options, None)).await?;
@@ -89,16 +85,12 @@ pub async fn if_new(
         .and(ended)?;
 
     let mut cluster = Cluster::load(&staging.place)?;
-    // The start has kept the users.
-    for (key, value) in birth.settings.iter().filter(|(key, _)| !key.starts_with(USERS)) {
-        cluster.keep(&[Setting { key: key.clone(), value: value.as_str().into(), origin: Origin::File }]);
-    }
     cluster.base = planned.base;
     cluster.save(&staging.place)?;
 
     owner::hand_over(place, &staging.place)?;
     std::fs::rename(staging.place.dir(), place.dir())
         .and_then(|()| File::open(&place.home)?.sync_all())
-        .map_err(|error| Fail::file("make", &place.dir(), &error))?;
+        .map_err(|error| Fail::file("make", &place.dir(), &error).next("move the files in it away"))?;
     owner.map_or(Ok(()), |owner| owner::appoint(place, owner, Removal::Cluster).map(drop))
 }

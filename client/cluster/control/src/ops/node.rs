@@ -150,7 +150,7 @@ pub async fn start(ctx: &Context, slot: Slot, wait: bool, refill: bool) -> Res<D
 pub async fn wipe(ctx: &Context, slots: &[Slot], accepted: bool) -> Res<Vec<String>> {
     let place = &ctx.place;
     Cluster::load(place)?;
-    crate::home::make_dir(&place.run())?;
+    place.make()?;
     let _only = super::down::only_me(place)?;
     let view = talk::view(place).await.ok();
     if let Some(slot) =

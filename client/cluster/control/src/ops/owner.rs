@@ -72,8 +72,7 @@ pub(super) fn hand_over(place: &Place, moved: &Place) -> Res<()> {
     }
 
     // If it has other files, the move fails and says so.
-    let _ = std::fs::remove_dir(place.run());
-    Ok(())
+    place.remove().map(drop)
 }
 
 /// True if a living process other than this one owns the cluster.
@@ -97,7 +96,7 @@ pub async fn await_down(place: &Place) -> Res<()> {
 pub fn appoint(place: &Place, owner: Process, removal: Removal) -> Res<Child> {
     let earlier = Ownership::read(place).filter(|earlier| earlier.owner == owner);
     let removal = earlier.map_or(removal, |earlier| earlier.removal.max(removal));
-    home::make_dir(&place.run())?;
+    place.make()?;
     home::replace(
         &Ownership::path(place),
         &serde_json::to_string(&Ownership { owner, removal }).expect("it is JSON"),

@@ -170,6 +170,12 @@ impl<'a> Rotation<'a> {
         let reader = program.clone().or_else(|| release::of(&ctx.place, Slot::ALL[0]));
         let reader = reader.map_or_else(|| cluster::sibling("plait-node"), Ok)?;
         let settings = read(ctx, &cluster, &reader, &flags)?;
+        let keys = cluster::keys_of(&reader)?;
+        let all = cluster::settings(&cluster, &keys, &flags, &|_| None)?;
+        for Setting { key, .. } in cluster::read_flags(&keys, &options.set)? {
+            cluster::effects::check(&key, &keys, &all, &cluster.real())?;
+        }
+
         let mut progress = Progress {
             settings: settings.iter().map(|it| (it.key.clone(), cluster::plain(&it.value))).collect(),
             workers: options.size.map(Size::workers).or(before.workers),

@@ -7,12 +7,13 @@
 //! Invariant: if the command exits before telling the supervisor to keep the cluster, all processes that it
 //! started exit too. This holds because the supervisor's standard input is a pipe from this command.
 
+pub(super) mod settings;
+
 use super::owner::{self, Removal};
 use super::upgrade::Formats;
-use super::{config, console, copies, down, init, ready, real, unit};
+use super::{config, console, copies, down, ready, real, unit};
 use crate::cluster::{self, Cluster, Login, Setting};
 use crate::context::Context;
-use crate::exposure::{self, Exposure};
 use crate::fail::{Code, Fail, Res};
 use crate::health::{Probe, States};
 use crate::home::{self, FileSystem, Place};
@@ -20,11 +21,11 @@ use crate::keys;
 use crate::ports::{self, ANY_BASE, Block, DEFAULT_BASE};
 use crate::process::Process;
 use crate::process::tree::Table;
-use crate::real::choice::Choice;
 use crate::slot::Slot;
 use crate::supervise::start;
 use crate::supervise::talk::{self, Ask, NodeState, View};
 use crate::text;
+use settings::{Changes, variable};
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -37,19 +38,25 @@ const STOP_MAX: Duration = Duration::from_secs(8);
 pub const FREE_BYTES_MIN: u64 = 256 << 20;
 /// The free space that the supervisor's own files need at a later start.
 const RESTART_BYTES_MIN: u64 = 256 << 10;
+/// The settings of a start that no client must meet at the cluster's usual addresses.
+pub const UNSEEN: [&str; 3] = ["listen_address=127.0.0.1", "proxy.sql_port=0", "proxy.cache_port=0"];
 
 #[derive(Debug, Default, Clone)]
 pub struct Options {
     /// First port of the cluster's block. `None`: the block that it has, or the next free one. 0: any free one.
     pub port_base: Option<u16>,
     pub timing_scale: Option<u32>,
-    /// Settings for this start, as `KEY=VALUE`.
+    /// Settings that the cluster keeps, as `KEY=VALUE`.
     pub set: Vec<String>,
+    /// Keys whose stored settings are taken back.
+    pub unset: Vec<String>,
+    /// Settings for this start only, as `KEY=VALUE`. They override all others.
+    pub once: Vec<String>,
 }
 
 /// `plait bootstrap` for data that must be converted first. Returns `None`, and does nothing, for other data.
 pub async fn from_old_data(ctx: &Context, accepted: bool) -> Res<Option<Up>> {
-    let lock = home::make_dir(&ctx.place.run()).and_then(|()| down::only_me(&ctx.place))?;
+    let lock = ctx.place.make().and_then(|()| down::only_me(&ctx.place))?;
     let formats = Formats::of_stopped(ctx).await?;
     if !formats.convert {
         return Ok(None);
@@ -72,46 +79,13 @@ pub async fn from_old_data(ctx: &Context, accepted: bool) -> Res<Option<Up>> {
     up(ctx, &Options::default(), None).await.map(Some)
 }
 
-/// Reads a variable of the environment. A lab's cluster takes only the timing scale from it, because the other
-/// variables describe the user's own cluster. A private cluster ignores those that let other hosts in.
-fn variable(place: &Place) -> impl Fn(&str) -> Option<String> {
-    let is_lab = place.lab().exists();
-    let is_private = owner::is_private(place);
-    move |name| {
-        std::env::var(name)
-            .ok()
-            .filter(|_| !(is_private && exposure::VARIABLES.contains(&name)))
-            .filter(|value| !value.is_empty() && (!is_lab || name == "PLAIT_TIMING_SCALE"))
-    }
-}
-
-/// The settings for this start. A cluster that runs keeps its addresses and its password.
-pub(super) fn settings(
-    place: &Place,
-    cluster: &mut Cluster,
-    flags: &[String],
-    is_running: bool,
-) -> Res<Vec<Setting>> {
-    let variable = variable(place);
-    if let Some(password) = variable(exposure::PASSWORD_VARIABLE).filter(|_| !is_running) {
-        exposure::set_password(cluster, &password);
-    }
-
-    let mut flags = flags.to_vec();
-    let consecutive_ids = init::take_flag(place, &mut flags);
-    let mut settings = cluster::settings(cluster, &cluster::keys()?, &flags, &variable)?;
-    settings.extend(consecutive_ids);
-    if is_running {
-        exposure::keep(&Exposure::of(place), &mut settings)?;
-    }
-    Ok(settings)
-}
-
 /// Starts the cluster. With `from`, it starts from the data of that node, and the others join with no data.
 pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
     crate::attached::refuse(&ctx.place, "`plait up`")?;
     let (began, ctx) = (Instant::now(), &ctx.after_cancellation());
     let (mut mine, existed) = (Mine::default(), ctx.place.dir().exists());
+    let stored = || Cluster::load(&ctx.place).map(|cluster| cluster.rest).unwrap_or_default();
+    let before = stored();
     let work = async {
         let mut fail = match ctx.unless_cancelled(bring_up(ctx, args, from, &mut mine)).await {
             Ok(up) => return Ok(Up { took: began.elapsed(), ..up }),
@@ -127,9 +101,18 @@ pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
                 Err(second) => fail = fail.next(second.to_string()),
             }
         }
+        // A new setting may be the cause, and the next start would have it too.
+        let after = stored();
+        let changes = Changes::of(args).ok().filter(|_| fail.code != Code::Interrupted);
+        for key in changes.iter().flat_map(Changes::keys).filter(|key| after.get(*key) != before.get(*key)) {
+            fail = fail.next(format!(
+                "`{key}` is stored; to take it back: {}",
+                ctx.command(&format!("up --unset {key}"))
+            ));
+        }
         if !existed && !ctx.place.exists() {
             // The directory has only files of this failed attempt.
-            let _ = std::fs::remove_dir_all(ctx.place.dir());
+            let _ = ctx.place.remove();
         }
         Err(fail)
     };
@@ -218,13 +201,13 @@ impl Up {
 async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut Mine) -> Res<Up> {
     let place = &ctx.place;
     let step = ctx.step("check", "checking the machine");
-    home::make_dir(&place.run())?;
+    place.make()?;
     home::make_dir(&place.dir().join("logs"))?;
     // Skips the mounts: their files have their own permissions, and the node behind a mount may be gone.
     // The site was never open, and may have a great many files.
     // A brick of GlusterFS has the permissions of the shared files.
     let [n1, n2, n3] = Slot::ALL.map(|slot| crate::real::gluster_dir(place, slot));
-    home::close_except(&place.dir(), &[&place.mounts(), &place.site(), &n1, &n2, &n3])?;
+    place.close(&[&place.mounts(), &place.site(), &n1, &n2, &n3])?;
     let warning = check_directory(place)?;
     step.done(&format!("{}", place.dir().display()));
     if let Some(warning) = warning {
@@ -232,12 +215,10 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     }
     let _only = down::only_me(place)?;
 
-    let mut flags = args.set.clone();
-    let choice = Choice::take(&mut flags)?;
-    if let Some(process) = owner::take_flag(&mut flags)? {
+    let changes = Changes::of(args)?;
+    if let Some(process) = owner::take_flag(&mut args.set.clone())? {
         owner::appoint(place, process, if place.exists() { Removal::Nothing } else { Removal::Cluster })?;
     }
-    flags.extend(args.timing_scale.map(|scale| format!("timing_scale={scale}")));
     let fresh = !place.exists();
     let mut cluster = if fresh { Cluster::new(DEFAULT_BASE)? } else { Cluster::load(place)? };
     let view = talk::view(place).await.ok();
@@ -245,10 +226,8 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         return Err(in_use(place));
     }
     let running = view.filter(|view| view.cluster == cluster.id && view.kept);
-    let settings = settings(place, &mut cluster, &flags, running.is_some())?;
+    let settings = changes.apply(ctx, &mut cluster, running.is_some())?;
     cluster.conflicts().iter().for_each(|conflict| ctx.note(conflict));
-    cluster.keep_nodes(place, &settings)?;
-    choice.apply(ctx, &mut cluster, &settings)?;
     let scale = scale(&settings);
     let login = Login::of(&settings);
     let formats = if fresh { None } else { Some(Formats::of_stopped(ctx).await?) };
@@ -260,7 +239,8 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
             ready::own_process(ctx, cluster.block(), slot, deadline).await?;
         }
         real::confirm(ctx, &args.set)?;
-        return resume(ctx, args, cluster, &settings, view).await;
+        changes.check_not_overridden(ctx, &cluster).await?;
+        return resume(ctx, args, changes.are_asked(), cluster, &settings, view).await;
     }
     // Processes may be left over if a supervisor died or an earlier `plait up` never finished.
     let left = down::end(place).await?;
@@ -274,11 +254,9 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     {
         return Err(copies::mend_refusal(ctx, fail).await);
     }
-    cluster.keep_users(&settings);
-    exposure::keep_cache_password(&mut cluster, &settings);
     let mut _reservation = choose_block(ctx, args, &mut cluster, fresh)?;
     keys::make(place)?;
-    choice.keep_files(place)?;
+    changes.choice.keep_files(place)?;
     loop {
         write_configs(ctx, &cluster, &settings)?;
         keys::cover_advertised_host(place)?;
@@ -379,6 +357,7 @@ fn scale(settings: &[Setting]) -> u32 {
 async fn resume(
     ctx: &Context,
     args: &Options,
+    asked: bool,
     mut cluster: Cluster,
     settings: &[Setting],
     mut view: View,
@@ -399,12 +378,7 @@ async fn resume(
     let list = |changes: &mut dyn Iterator<Item = &config::Change>| {
         changes.map(ToString::to_string).collect::<Vec<_>>().join(", ")
     };
-    let asked = args
-        .set
-        .iter()
-        .any(|flag| !["nodes=", "owner=", "real=", "real."].iter().any(|key| flag.starts_with(key)))
-        || args.timing_scale.is_some();
-    // Lists only keys in the current settings, so a value from an earlier `--set` is not reported as changed.
+    // Lists only keys in the current settings, so a value from the environment of the start is not reported as changed.
     let edited = list(&mut changes.iter().filter(|change| settings.iter().any(|s| s.key == change.key)));
     if !asked && !edited.is_empty() && !super::rotate::is_unfinished(place) {
         ctx.note(&format!(
@@ -413,13 +387,14 @@ async fn resume(
             ctx.command("up")
         ));
     }
+    if asked {
+        cluster.save(place)?;
+    }
     if asked && changes.is_empty() {
         ctx.note("the nodes run with these values already");
     } else if asked {
         let step = ctx.step("restart", format!("restarting the nodes with {}", list(&mut changes.iter())));
         stop_all(ctx, &view).await?;
-        cluster.keep_users(settings);
-        cluster.save(place)?;
         write_configs(ctx, &cluster, settings)?;
         step.done("");
         view = talk::view(place).await?;

@@ -2,7 +2,7 @@
 
 use crate::network::ip;
 use crate::production;
-use crate::settings::{Settings, USUAL_USER};
+use crate::settings::{OF_MARIADB, Settings, USUAL_USER};
 use plait_supervisor::slot::Slot;
 use std::path::Path;
 
@@ -76,18 +76,12 @@ wsrep_sst_receive_address = {me}:444{number}
 
 /// The lines for the values with which sessions begin. A zone with a name is not among them: the server gets it in `TZ`.
 fn session_defaults(settings: &Settings) -> String {
-    let offset = settings.get("sql.time_zone").filter(|zone| zone.starts_with(['+', '-']));
-    let values = [
-        ("default_time_zone", offset),
-        ("sql_mode", settings.get("sql.mode")),
-        ("transaction_isolation", settings.get("sql.transaction_isolation")),
-        ("group_concat_max_len", settings.get("sql.group_concat_max_len")),
-    ];
-
-    let line = |(name, value): (&str, Option<String>)| {
-        Some(format!("{name} = '{}'\n", value?.split_whitespace().collect::<String>()))
+    let line = |(key, name): (&str, &str)| {
+        let value =
+            settings.get(key).filter(|value| key != "sql.time_zone" || value.starts_with(['+', '-']))?;
+        Some(format!("{name} = '{}'\n", value.split_whitespace().collect::<String>()))
     };
-    values.into_iter().filter_map(line).collect()
+    OF_MARIADB.into_iter().filter_map(line).collect()
 }
 
 fn literal(text: &str) -> String {
@@ -104,11 +98,14 @@ pub fn keepers_account(secret: &str) -> String {
 }
 
 /// The statements that make the database and the users of the settings. They can be repeated.
-pub fn accounts(settings: &Settings) -> Vec<String> {
+/// `earlier` are the users that the settings had before.
+pub fn accounts(settings: &Settings, earlier: &[String]) -> Vec<String> {
     let (database, users) = (settings.text("sql.database", "shop").replace('`', "``"), settings.users());
     let mut all = vec![format!("CREATE DATABASE IF NOT EXISTS `{database}`")];
-    if users.iter().all(|(name, _)| name != USUAL_USER) {
-        all.push(format!("DROP USER IF EXISTS {USUAL_USER}@'%'"));
+    for gone in earlier.iter().map(String::as_str).chain([USUAL_USER]) {
+        if users.iter().all(|(name, _)| name != gone) {
+            all.push(format!("DROP USER IF EXISTS {}@'%'", literal(gone)));
+        }
     }
     for (name, password) in users {
         let (name, password) = (literal(&name), literal(&password));
@@ -157,10 +154,11 @@ mod tests {
     fn names_and_passwords_stay_text() {
         let settings = Settings::parse("sql.database = 'a`b'\nsql.users.ann = \"it's\\\\\"").expect("TOML");
         assert_eq!(
-            accounts(&settings)[..3],
+            accounts(&settings, &["ann".into(), "bob's".into()])[..4],
             [
                 "CREATE DATABASE IF NOT EXISTS `a``b`",
-                "DROP USER IF EXISTS plait@'%'",
+                "DROP USER IF EXISTS 'bob''s'@'%'",
+                "DROP USER IF EXISTS 'plait'@'%'",
                 r"CREATE OR REPLACE USER 'ann'@'%' IDENTIFIED BY 'it''s\\'"
             ]
         );

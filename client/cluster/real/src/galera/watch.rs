@@ -181,10 +181,16 @@ impl Watch {
     }
 
     async fn make_accounts(&self) -> Result<(), mysql_async::Error> {
+        // A user that was taken out of the settings must lose its account. Those that SQL has made keep theirs.
+        let record = self.keeper.place.real().join("users.json");
+        let earlier: Vec<String> = serde_json::from_str(&crate::keeper::text_of(&record)).unwrap_or_default();
+
         let mut connection = self.connect().await?;
-        for statement in config::accounts(&self.keeper.settings) {
+        for statement in config::accounts(&self.keeper.settings, &earlier) {
             connection.query_drop(statement).await?;
         }
+        let users: Vec<String> = self.keeper.settings.users().into_iter().map(|(name, _)| name).collect();
+        std::fs::write(record, serde_json::json!(users).to_string())?;
         connection.disconnect().await
     }
 
