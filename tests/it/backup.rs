@@ -3,8 +3,12 @@
 mod busy;
 mod contents;
 mod definitions;
+mod galera;
+mod in_the_way;
+mod locks;
 mod long;
 mod moves;
+mod names;
 mod over;
 mod ports;
 mod real;

@@ -3,7 +3,7 @@
 use crate::manifest::{FORMAT, Ids, Manifest};
 use crate::source::{NodeLost, Source};
 use crate::{cache, compare, files, progress, sql};
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use clap::Parser;
 use plait_base::{Index, Slot};
 use plait_host::config::Config;
@@ -28,22 +28,14 @@ enum Verb {
     Dump {
         config: PathBuf,
         dir: PathBuf,
-        /// The port of the node's MariaDB, which is read in the place of the node's store.
-        #[arg(long)]
-        mariadb: Option<u16>,
-        /// A file of Redis, which is read in the place of the node's cache.
-        #[arg(long)]
-        redis: Option<PathBuf>,
-        /// The node's mount of GlusterFS, which is read in the place of the node's files.
-        #[arg(long)]
-        gluster: Option<PathBuf>,
+        #[command(flatten)]
+        real: RealSources,
     },
     /// Prints the id counters of the running node.
     Ids {
         config: PathBuf,
-        /// The port of the node's MariaDB, which is asked in the place of the node.
-        #[arg(long)]
-        mariadb: Option<u16>,
+        #[command(flatten)]
+        real: RealSources,
     },
     /// Makes the data directories of new nodes. They are named n1 to n3, beside that of the configuration.
     Load {
@@ -66,6 +58,28 @@ enum Verb {
     },
     /// Lists the parts in which two directories differ.
     Compare { one: PathBuf, other: PathBuf },
+}
+
+/// The real services that are read in the place of a node.
+#[derive(clap::Args)]
+struct RealSources {
+    /// The port of the node's MariaDB, which is read in the place of the node's store.
+    #[arg(long)]
+    mariadb: Option<u16>,
+    /// All nodes of its Galera cluster, beginning with the one that the application uses.
+    #[arg(long, value_name = "NAME=PORT", value_delimiter = ',', value_parser = named_port, requires = "mariadb")]
+    galera: Vec<(String, u16)>,
+    /// A file of Redis, which is read in the place of the node's cache.
+    #[arg(long)]
+    redis: Option<PathBuf>,
+    /// The node's mount of GlusterFS, which is read in the place of the node's files.
+    #[arg(long)]
+    gluster: Option<PathBuf>,
+}
+
+fn named_port(text: &str) -> Result<(String, u16)> {
+    let (name, port) = text.split_once('=').context("write it like n1=4011")?;
+    Ok((name.to_owned(), port.parse()?))
 }
 
 #[derive(clap::Args)]
@@ -95,7 +109,7 @@ pub fn main() -> i32 {
         }
         Err(error) => {
             eprintln!("{error:#}");
-            if error.is::<NodeLost>() {
+            if error.is::<NodeLost>() || error.downcast_ref().is_some_and(sql::Refused::is_passing) {
                 return NODE_LOST;
             }
             let is_disk = error.chain().any(|cause| cause.is::<std::io::Error>());
@@ -130,15 +144,15 @@ fn pin(config: &Config) -> Result<Source> {
 
 fn run(verb: Verb) -> Result<Value> {
     Ok(match verb {
-        Verb::Dump { config, dir, mariadb, redis, gluster } => {
+        Verb::Dump { config, dir, real } => {
             let Manifest { position, taken_us, counts, left_out, caveats, .. } =
-                dump(&read_config(&config)?, &dir, mariadb, redis.as_deref(), gluster.as_deref())?;
+                dump(&read_config(&config)?, &dir, &real)?;
             json!({ "position": position, "taken_us": taken_us, "counts": counts, "left_out": left_out, "caveats": caveats })
         }
-        Verb::Ids { config, mariadb: None } => {
+        Verb::Ids { config, real: RealSources { mariadb: None, .. } } => {
             json!(sql::ids(&pin(&read_config(&config)?)?.services()?.store))
         }
-        Verb::Ids { config, mariadb: Some(port) } => {
+        Verb::Ids { config, real: RealSources { mariadb: Some(port), .. } } => {
             let config = read_config(&config)?;
             json!(sql::from_mariadb::ids(
                 &mut sql::MariaDb::open(&server(&config, port)?)?,
@@ -161,13 +175,15 @@ fn run(verb: Verb) -> Result<Value> {
     })
 }
 
-fn dump(
-    config: &Config,
-    dir: &Path,
-    mariadb: Option<u16>,
-    redis: Option<&Path>,
-    gluster: Option<&Path>,
-) -> Result<Manifest> {
+fn dump(config: &Config, dir: &Path, real: &RealSources) -> Result<Manifest> {
+    if let Some(entry) = std::fs::read_dir(dir).into_iter().flatten().flatten().next() {
+        bail!(
+            "{} is in the way, and a dump overwrites nothing; name an empty directory",
+            entry.path().display()
+        );
+    }
+
+    let (mariadb, redis, gluster) = (real.mariadb, real.redis.as_deref(), real.gluster.as_deref());
     let mut source = pin(config)?;
     let taken_us = now_us();
     let Services { index, store, cache, files } = source.services()?;
@@ -192,12 +208,7 @@ fn dump(
     if let Some(port) = mariadb {
         let users: Vec<&str> = config.sql.users.keys().map(String::as_str).collect();
         manifest.database.clone_from(&config.sql.database);
-        sql::from_mariadb::dump(
-            &mut sql::MariaDb::open(&server(config, port)?)?,
-            &users,
-            dir,
-            &mut manifest,
-        )?;
+        sql::galera::dump(server(config, port)?, &real.galera, &users, dir, &mut manifest)?;
     } else {
         sql::dump(&mut sql::Engine::new(store, client(config), 0)?, dir, &mut manifest)?;
     }

@@ -31,15 +31,20 @@ fn sum_of(mut bytes: impl Read) -> Result<Digest> {
 /// Keys that have expired at `now_ms` do not count, because the restored cluster may have removed them.
 fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
     let (manifest, mut parts) = (Manifest::read(dir)?, Parts::new());
-    for entry in std::fs::read_dir(dir.join("sql"))? {
-        let entry = entry?;
-        parts.insert(format!("sql/{}", entry.file_name().display()), fingerprint(&entry.path())?);
+    for (name, path) in sql::files(dir)? {
+        parts.insert(format!("sql/{name}"), fingerprint(&path)?);
     }
     if manifest.is_real("sql") {
         // A node of Galera rounds an id counter up to its own next id.
         let script = std::fs::read_to_string(dir.join("sql").join(sql::TABLES))?;
         let words = script.split(' ').filter(|word| !word.starts_with("AUTO_INCREMENT="));
         parts.insert(format!("sql/{}", sql::TABLES), sum_of(words.collect::<Vec<_>>().join(" ").as_bytes())?);
+
+        // It does the same to a sequence.
+        if let Ok(script) = std::fs::read_to_string(dir.join("sql").join(sql::MARIADB_FIRST)) {
+            let lines: Vec<&str> = script.lines().filter(|line| !line.starts_with("DO SETVAL(")).collect();
+            parts.insert(format!("sql/{}", sql::MARIADB_FIRST), sum_of(lines.join("\n").as_bytes())?);
+        }
     }
     // Older releases have written the same definitions in other words.
     if !manifest.has_complete_definitions {
@@ -64,6 +69,7 @@ fn parts(dir: &Path, now_ms: u64) -> Result<Parts> {
     for line in files::listing(dir)? {
         let content = if line.has_content() { fingerprint(&line.place(dir))? } else { Digest::default() };
         let name = format!("files/{}", line.path.bytes().escape_ascii());
+        let line = Line { stored_as: None, ..line };
         // A cluster gives the four writable directories to the user who runs it.
         let is_given = files::WRITABLE.iter().any(|it| it.as_bytes() == line.path.bytes());
         // GlusterFS sets the times of the last access and of the last change by itself.

@@ -6,23 +6,22 @@
 mod dump;
 mod load;
 pub mod mounted;
+mod plain;
 
 pub use dump::dump;
 pub use load::load;
 
 use crate::manifest::Text;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use plait_replica::tree::Kind;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsStr;
 use std::io::{BufRead, BufReader};
 use std::os::unix::ffi::OsStrExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 pub const WRITABLE: [&str; 4] = ["var", "pub/media", "pub/static", "app/etc"];
 const LISTING: &str = "files.ndjson";
-/// A longer path might not fit behind that of the backup's directory.
-const PATH_BYTES_MAX: usize = 2048;
 const KINDS: [(Kind, &str); 7] = [
     (Kind::File, "file"),
     (Kind::Directory, "directory"),
@@ -54,29 +53,37 @@ pub struct Line {
     pub same_as: Option<Text>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub xattrs: Vec<(Text, Text)>,
+    /// The place of the plain copy in the backup's directory, if some disk could not hold it under its own name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stored_as: Option<Text>,
 }
 
 impl Line {
     /// The place of the plain copy in the backup's directory.
     pub fn place(&self, dir: &Path) -> PathBuf {
-        place(dir, self.path.bytes())
+        match &self.stored_as {
+            Some(place) => dir.join(OsStr::from_bytes(place.bytes())),
+            None => dir.join(plain::usual_place(self.path.bytes())),
+        }
     }
 
     pub fn has_content(&self) -> bool {
         self.kind == KINDS[0].1 && self.same_as.is_none()
     }
-}
 
-fn place(dir: &Path, path: &[u8]) -> PathBuf {
-    match path.len() {
-        ..=PATH_BYTES_MAX => dir.join("files").join(OsStr::from_bytes(path)),
-        _ => dir
-            .join("long-paths")
-            .join(plait_base::contents::name_of(path).0.map(|it| format!("{it:02x}")).concat()),
+    /// True for the plain copies that a restore needs.
+    fn has_copy(&self) -> bool {
+        self.has_content() || self.kind == KINDS[1].1
     }
 }
 
 pub fn listing(dir: &Path) -> Result<Vec<Line>> {
     let lines = BufReader::new(std::fs::File::open(dir.join(LISTING)).context(LISTING)?).lines();
-    lines.map(|line| Ok(serde_json::from_str(&line?)?)).collect::<Result<_>>().context(LISTING)
+    let lines: Vec<Line> =
+        lines.map(|line| Ok(serde_json::from_str(&line?)?)).collect::<Result<_>>().context(LISTING)?;
+
+    let is_inside =
+        |line: &Line| line.place(Path::new("")).components().all(|part| matches!(part, Component::Normal(_)));
+    ensure!(lines.iter().all(is_inside), "{LISTING} names a file outside the backup");
+    plain::check_distinct(&lines, dir).map(|()| lines)
 }

@@ -6,7 +6,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-pub const FORMAT: u32 = 1;
+/// Format 2 names files so that any disk can hold them, and has the objects that only MariaDB knows.
+pub const FORMAT: u32 = 2;
 const FILE: &str = "backup.json";
 
 #[derive(Debug, Default, Clone, PartialEq, Serialize, Deserialize)]
@@ -35,6 +36,9 @@ pub struct Manifest {
     /// One sentence for each object of a real service that the backup lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub left_out: Vec<String>,
+    /// The objects that only a restore into MariaDB brings back, such as `the event shop.tidy`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub only_mariadb: Vec<String>,
     /// The declared engine and options of storage of each table for which they are known. It is named as in [`Ids`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub storage: BTreeMap<String, Storage>,
@@ -113,8 +117,8 @@ impl Manifest {
         let document: serde_json::Value = serde_json::from_slice(&text).context(FILE)?;
         let format = &document["format"];
         ensure!(
-            *format == FORMAT,
-            "the backup has format {format}, and this release reads {FORMAT}; use a newer one"
+            (1..=FORMAT).any(|known| *format == known),
+            "the backup has format {format}, and this release reads up to {FORMAT}; use a newer one"
         );
         serde_json::from_value(document).context(FILE)
     }

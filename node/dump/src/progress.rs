@@ -40,6 +40,13 @@ pub fn add(amount: u64) {
     });
 }
 
+/// Shows why the work does not advance.
+pub fn say(words: &str) {
+    if state_bytes().is_some() {
+        let _ = writeln!(std::io::stdout(), "{BACKUP_PREFIX}{}", words.replace('\n', " "));
+    }
+}
+
 /// The size of the files in a directory.
 pub fn bytes_in(dir: &std::path::Path) -> u64 {
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten();

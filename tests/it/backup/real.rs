@@ -161,10 +161,8 @@ mod long {
         let names = |list: &Value, name: &str| {
             list.as_array().is_some_and(|it| it.len() == 1) && list.to_string().contains(name)
         };
-        assert!(names(&made["left_out"], "shop.tickets"), "{made}");
-        let [engine, difference] = &made["caveats"].as_array().expect("a list")[..] else { panic!("{made}") };
-        assert!(engine.to_string().contains("shop.old has the engine MyISAM"), "{made}");
-        assert!(difference.to_string().contains("shop.old. The backup has the copy of n1."), "{made}");
+        assert_eq!(made["left_out"], json!([]));
+        assert!(names(&made["caveats"], "shop.old has the engine MyISAM: it has the rows of n1"), "{made}");
         assert_eq!(made["is_one_instant"], false);
 
         let back = home.json(&["--name", "copy", "backup", "restore", "latest", "--into", "back"]);

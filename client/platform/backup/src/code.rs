@@ -1,14 +1,18 @@
 //! The site in a backup: its description, and the code that is deployed.
 
+use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
-use plait_control::home::{self, Lock, Place};
-use plait_control::ops::down::BUSY_MAX;
+use plait_control::home::{self, Place};
 use plait_site::description::{Site, Source};
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::time::Duration;
 
 /// The description, and the list of the files that were copied to the mount.
 const FILES: [&str; 2] = ["site.toml", "seeded.json"];
+
+/// Longest wait for a command that changes the site. An installation takes minutes.
+const BUSY_MAX: Duration = Duration::from_secs(600);
 
 /// Links the files of a tree into another place. Links to the mount are left out, because a site makes them again.
 fn link(from: &Path, to: &Path) -> io::Result<()> {
@@ -27,14 +31,16 @@ fn link(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-pub fn save(place: &Place, contents: &Path) -> Res<()> {
-    let site = place.site();
+pub async fn save(ctx: &Context, contents: &Path) -> Res<()> {
+    let (place, site) = (&ctx.place, ctx.place.site());
     if !Site::path(place).exists() {
         return Ok(());
     }
-    let _only = Lock::take(&site.join("lock"), BUSY_MAX)?.ok_or_else(|| {
+
+    let _only = ctx.lock(&site.join("lock"), ctx.patience(BUSY_MAX)).await?.ok_or_else(|| {
         Fail::timeout("the code was not backed up", "another command changes the site").next("try again")
     })?;
+
     let Some(code) =
         Site::load(place)?.map(|site| site.copies(place).join("n1")).filter(|code| code.exists())
     else {

@@ -70,6 +70,13 @@ pub fn cause(ended: &Ended) -> Cause {
     }
 }
 
+/// True for the line with which `restic restore` says that it has written a file, but that the disk refuses an attribute.
+pub fn is_refused_attribute(line: &str) -> bool {
+    let line = line.to_lowercase();
+    let calls = [": lchown", ": chmod", ": utimesnano", ": xattr."];
+    line.starts_with("ignoring error for ") && calls.iter().any(|call| line.contains(call))
+}
+
 /// The complaint as plain text. With `--json`, newer releases write each line as an object.
 pub fn plain(said: &str) -> String {
     let line = |line: &str| {
@@ -82,6 +89,16 @@ pub fn plain(said: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refused_owner_is_told_from_a_file_that_is_not_written() {
+        assert!(is_refused_attribute(
+            "ignoring error for /sql: Lchown: lchown /w/sql: function not implemented"
+        ));
+        assert!(!is_refused_attribute(
+            "ignoring error for /sql/chmod: write /w/sql/chmod: no space left on device"
+        ));
+    }
 
     #[test]
     fn only_damage_is_called_damage() {

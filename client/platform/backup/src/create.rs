@@ -74,7 +74,7 @@ pub(crate) async fn from_a_node(
             reports.iter().find(|report| report.service != Service::Cache && !report.nodes[slot.at()].serves)
         };
         let serving = accounts.iter().filter(|it| it.serves() && unfit(it.slot).is_none());
-        // The nodes of Galera may have different rows, so it is always read at the first one whose files agree with another's.
+        // Plait's leader does not serve the real SQL, so it need not be spared there.
         let is_busy = |it: &account::Account| it.leads() && states.services.sql.is_strict();
         let best = serving.min_by_key(|it| (failures[it.slot.at()], odd.contains(&it.slot), is_busy(it)));
         let fail = if let Some(slot) = best.map(|it| it.slot) {
@@ -131,8 +131,11 @@ async fn attempt(run: &Run<'_>, repository: &Repository, mut record: Record) -> 
     let attempt = Attempt { began_us: events::now_us(), process: Process::myself(), failure: None };
     record.attempt = Some(attempt.clone());
     record.save(place)?;
-    let created =
-        repository.with_scratch(run, async |work| make(run, repository, &work.join("contents")).await).await;
+    let created = repository
+        .with_scratch(run, repository.staging(), async |work| {
+            make(run, repository, &work.join("contents")).await
+        })
+        .await;
     match &created {
         Ok(created) => {
             (record.newest_us, record.attempt) = (Some(created.backup.taken_us), None);
@@ -179,28 +182,20 @@ async fn save_storage(ctx: &Context, contents: &Path) -> Res<()> {
     home::write(&path, &format!("{manifest:#}\n"))
 }
 
-/// Compares the copies of the real services that a backup reads at one node. Returns the lasting differences, each with
-/// the node that the backup should avoid.
-async fn differences(run: &Run<'_>, ctx: &Context) -> Res<Vec<(Finding, Option<Slot>)>> {
+/// Compares the copies of GlusterFS, which a backup reads at one node. Returns a lasting difference, with the node that
+/// the backup should avoid. The nodes of Galera are all read, so they need no such step.
+async fn difference(run: &Run<'_>, ctx: &Context) -> Res<Option<(Finding, Option<Slot>)>> {
     let services = Services::at(&ctx.place)?;
     let is_compared =
-        |it: &&dyn Provider| it.service() != Service::Cache && services.real().contains(&it.service());
-    let providers: Vec<&dyn Provider> = services.all().into_iter().filter(is_compared).collect();
-    if providers.is_empty() {
-        return Ok(Vec::new());
-    }
+        |it: &&dyn Provider| it.service() == Service::Files && services.real().contains(&it.service());
+    let Some(files) = services.all().into_iter().find(is_compared) else { return Ok(None) };
 
     run.step("compare", "comparing the copies".to_owned(), async |_| {
-        let (states, mut found) = (States::of(&ctx.place).await?, Vec::new());
-        for provider in providers {
-            if let Comparison::Differ(finding, odd) =
-                ctx.unless_cancelled(provider.compare(ctx, &states)).await?
-            {
-                // On Galera, the odd node is often the only one that has the rows of a table that is not replicated.
-                found.push((finding, odd.filter(|_| provider.service() == Service::Files)));
-            }
-        }
-        Ok(found)
+        let states = States::of(&ctx.place).await?;
+        Ok(match ctx.unless_cancelled(files.compare(ctx, &states)).await? {
+            Comparison::Differ(finding, odd) => Some((finding, odd)),
+            Comparison::Equal(_) | Comparison::Open(_) => None,
+        })
     })
     .await
 }
@@ -209,8 +204,8 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
     let ctx = &repository.ctx;
     talk::view(&ctx.place).await?;
     let has_new_key = ctx.unless_cancelled(repository.prepare()).await?;
-    let differences = differences(run, ctx).await?;
-    let odd: Vec<Slot> = differences.iter().filter_map(|(_, odd)| *odd).collect();
+    let difference = difference(run, ctx).await?;
+    let odd: Vec<Slot> = difference.iter().filter_map(|(_, odd)| *odd).collect();
 
     let when =
         if Services::at(&ctx.place)?.share_one_log() { " at one instant" } else { ", one after the other" };
@@ -220,7 +215,7 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
                 from_a_node(repository, ctx, "dump", Some(contents), Some(step), &odd).await?;
             save_storage(ctx, contents).await?;
             save_settings(&ctx.place, contents)?;
-            code::save(&ctx.place, contents)?;
+            code::save(ctx, contents).await?;
             let position = text::count(dumped["position"].as_u64().unwrap_or_default());
             step.gives(&format!("entry {position} of the log, from {slot}"));
             Ok((slot, dumped))
@@ -230,7 +225,7 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
         run.step("store", text, async |step| store(repository, contents, &dumped, step).await).await?;
     let caveat =
         |(finding, _): (Finding, _)| format!("{} The backup has the copy of {source}.", finding.found);
-    created.caveats.extend(differences.into_iter().map(caveat));
+    created.caveats.extend(difference.map(caveat));
 
     // If that fails, the copy is only removed less gently. The site's code is left out, because it has links to running code.
     for part in ["sql", "cache.rdb", "files"] {

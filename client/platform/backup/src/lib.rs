@@ -4,6 +4,7 @@
 //! without repeating what earlier backups have. This crate runs both, and prints nothing.
 //! Invariant: a backup exists only once restic has stored all of it, and a cluster is replaced only by a complete one.
 
+mod claim;
 mod code;
 mod complaint;
 pub mod create;

@@ -69,7 +69,9 @@ impl Replace {
             flags,
             supervisor,
             programs: if runs { plan::read(place) } else { Vec::new() },
-            aside: inside(repository.dir.join(format!("replaced-{}", events::now_us() / 1000))),
+            aside: inside(
+                repository.scratch().home.with_file_name(format!("replaced-{}", events::now_us() / 1000)),
+            ),
             work: inside(repository.scratch().home),
             is_tentative,
         })
@@ -84,7 +86,7 @@ impl Replace {
     }
 
     fn options(&self) -> up::Options {
-        up::Options { port_base: None, timing_scale: None, set: self.flags.clone() }
+        up::Options { once: self.flags.clone(), ..up::Options::default() }
     }
 
     /// Stops the old cluster, and gives it its own ports again.

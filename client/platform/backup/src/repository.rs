@@ -3,6 +3,7 @@
 //! A backup is a snapshot with the tags `plait`, `name=CLUSTER`, `taken=MICROSECONDS` and `position=INDEX`. Other snapshots in
 //! the same repository are never touched.
 
+use crate::claim;
 use crate::complaint::{self, Cause};
 use crate::program::{self, Ended, RUN_MAX};
 use plait_control::backups;
@@ -18,6 +19,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::File;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -157,8 +159,21 @@ fn check_restic() -> Res<()> {
     Ok(())
 }
 
+/// The scratch directory in which a backup is written.
+fn staging(place: &Place) -> PathBuf {
+    backups::dir(place).join("work")
+}
+
+/// A restored cluster gets its place by a rename. So it is made on the disk of the clusters, even if `.backups` is on another.
 fn scratch(place: &Place) -> Place {
-    Place { home: backups::dir(place).join("work"), name: "scratch".to_owned() }
+    let device = |dir: &Path| dir.metadata().map(|found| found.dev()).ok();
+    let home = match device(&backups::dir(place)) {
+        Some(own) if Some(own) != device(&place.home) => {
+            place.home.join(".restores").join(&place.name).join("work")
+        }
+        _ => staging(place),
+    };
+    Place { home, name: "scratch".to_owned() }
 }
 
 /// Removes the scratch directory of a cluster's backups, and ends the cluster in it.
@@ -176,6 +191,7 @@ impl Undo for Clear {
         if scratch.run().exists() {
             down::down(&ctx.at(scratch.clone()).silent(), true).await?;
         }
+        home::remove_tree(&staging(&ctx.place))?;
         home::remove_tree(&scratch.home).map(|()| String::new())
     }
 }
@@ -186,6 +202,16 @@ impl Repository {
         home::make_dir(&dir)?;
         let mut stored = stored(&dir)?;
         choice.apply(&mut stored)?;
+
+        let (address, key) = stored.whereabouts(&dir);
+        let work = staging(&ctx.place);
+        if [Path::new(&address), &key].iter().any(|path| path.starts_with(&work)) {
+            return Err(Fail::usage(
+                format!("nothing can be kept in {}", work.display()),
+                "each backup empties it",
+            )
+            .next("name another place for --repo and --key-file"));
+        }
         Ok(Repository { ctx: ctx.clone(), dir, stored })
     }
 
@@ -209,15 +235,23 @@ impl Repository {
         scratch(&self.ctx.place)
     }
 
-    /// Does some steps of an operation with the scratch directory, which is empty before and afterwards.
+    pub(crate) fn staging(&self) -> PathBuf {
+        staging(&self.ctx.place)
+    }
+
+    /// Does some steps of an operation with the scratch directory `work`, which is empty before and afterwards.
     pub(crate) async fn with_scratch<T>(
         &self,
         run: &Run<'_>,
+        work: PathBuf,
         steps: impl AsyncFnOnce(PathBuf) -> Res<T>,
     ) -> Res<T> {
+        [self.staging(), self.scratch().home].iter().try_for_each(|dir| claim::check_scratch(dir))?;
         run.on_failure(&Clear)?;
         Clear.undo(&self.ctx).await?;
-        let done = steps(self.scratch().home).await?;
+        claim::make_scratch(&work)?;
+
+        let done = steps(work).await?;
         Clear.undo(&self.ctx).await.map(|_| done)
     }
 
@@ -247,7 +281,9 @@ impl Repository {
             .current_dir(dir)
             .stdin(operation::input(&self.ctx.place)?);
         let mut series: Option<(Instant, Instant)> = None;
+        let mut refused_attributes = 0;
         let mut is_hopeless = |line: &str| {
+            refused_attributes += usize::from(complaint::is_refused_attribute(line));
             let first = series
                 .filter(|(_, last)| last.elapsed() < FAILING_MAX)
                 .map_or(Instant::now(), |(first, _)| first);
@@ -256,10 +292,15 @@ impl Repository {
                 first.elapsed() > FAILING_MAX || line.contains("no space left")
             }
         };
-        program::run(&mut command, self.ctx.patience(RUN_MAX), each, &mut is_hopeless).await.map_err(|e| {
+        let ended = program::run(&mut command, self.ctx.patience(RUN_MAX), each, &mut is_hopeless).await;
+        let ended = ended.map_err(|e| {
             Fail::unfit("can't run restic, which stores the backups", e.to_string())
                 .next(distribution::advice("restic"))
-        })
+        })?;
+
+        // A restore takes owners and times from the backup's listing, so the disk need not keep them.
+        let is_whole = ended.said.ends_with(&format!("There were {refused_attributes} errors"));
+        Ok(if is_whole { Ended { code: Some(0), ..ended } } else { ended })
     }
 
     /// Runs restic in `dir`. `what` says what its failure means.
@@ -336,6 +377,9 @@ impl Repository {
         }
         let (has_no_key, has_repository) =
             (!key.exists(), is_local && Path::new(&address).join("config").exists());
+        if is_local && !has_repository {
+            claim::check_new_repository(Path::new(&address))?;
+        }
         if has_no_key && (has_repository || is_known) {
             return Err(Fail::state(
                 format!("the key of {address} is missing"),

@@ -72,7 +72,7 @@ pub struct Verified {
 
 /// Refuses a restore that needs `bytes` on the disk, if no cluster could start there afterwards.
 fn check_space(repository: &Repository, bytes: u64) -> Res<()> {
-    let dir = &repository.dir;
+    let dir = &repository.ctx.place.home;
     let (_, free_bytes) = home::file_system(dir).map_err(|e| Fail::file("look at", dir, &e))?;
     if free_bytes >= bytes + FREE_BYTES_MIN {
         return Ok(());
@@ -127,8 +127,9 @@ fn choose_ports(place: &Place, scratch: &Place) -> Res<()> {
 }
 
 /// The options of a start that no client must meet. Its ports are none of a cluster that is down just now.
-pub(crate) fn unseen(set: Vec<String>) -> up::Options {
-    up::Options { port_base: Some(ANY_BASE), timing_scale: None, set }
+pub(crate) fn unseen(mut once: Vec<String>) -> up::Options {
+    once.extend(up::UNSEEN.map(str::to_owned));
+    up::Options { port_base: Some(ANY_BASE), once, ..up::Options::default() }
 }
 
 pub(crate) fn left_out(result: &Value) -> Vec<String> {
@@ -216,6 +217,18 @@ pub async fn within(
         })?;
         let backup = repository.find(which).await?;
         let old = place.exists().then(|| Cluster::load(place)).transpose()?;
+        if old.is_none() && place.dir().symlink_metadata().is_ok() {
+            let what = format!("{} is in the way", place.dir().display());
+            return Err(Fail::new(
+                Code::Unsafe,
+                what,
+                "it is no cluster, and a restore replaces nothing else",
+            )
+            .next(format!(
+                "choose another name: {}",
+                repository.ctx.command(&format!("backup restore {which} --into NAME"))
+            )));
+        }
         if old.is_some() && !options.replace {
             let into = options.into.as_ref().map_or_else(String::new, |name| format!(" --into {name}"));
             let command = |more: &str| repository.ctx.command(&format!("backup restore {which}{more}"));
@@ -249,7 +262,8 @@ pub async fn within(
                 fetch(run, repository, &backup, &contents).await?;
                 make(target, repository, &contents, replace, &real, options).await
             };
-            let (up, aside, has_site, left_out) = repository.with_scratch(run, steps).await?;
+            let (up, aside, has_site, left_out) =
+                repository.with_scratch(run, repository.scratch().home, steps).await?;
             let (took, facts) = (began.elapsed(), vec![("id", backup.id.clone())]);
             events::write(place, "restored", "cluster", facts)
                 .map_err(|e| Fail::file("write", &place.events(), &e))?;
@@ -305,7 +319,7 @@ async fn make(
         }
     });
     let (aside, options) =
-        (aside.await, up::Options { port_base: options.port_base, timing_scale: None, set });
+        (aside.await, up::Options { port_base: options.port_base, once: set, ..up::Options::default() });
     let started = async { Ok((aside?, start(run, ctx, &options).await?)) };
     let (aside, up) = started.await.map_err(|fail: Fail| match replace.is_none() && place.exists() {
         true => fail
@@ -330,7 +344,9 @@ pub async fn verify(repository: &Repository, which: &str) -> Res<Verified> {
         async { repository.find(which).await.and_then(|backup| check_space(repository, 0).map(|()| backup)) };
     operation::run(&repository.ctx, Title::new("verification of a backup"), check, async |run, backup| {
         repository
-            .with_scratch(run, async |work| compare(run, repository, backup, &work.join("contents")).await)
+            .with_scratch(run, repository.scratch().home, async |work| {
+                compare(run, repository, backup, &work.join("contents")).await
+            })
             .await
     })
     .await

@@ -1,6 +1,7 @@
 //! Writes a tree as plain files and their listing. The contents come from the node, a few megabytes at a time.
 
-use super::{KINDS, LISTING, Line, place};
+use super::plain::PlainCopies;
+use super::{KINDS, LISTING, Line};
 use crate::manifest::Text;
 use crate::source::Source;
 use anyhow::{Context, Result, anyhow, bail};
@@ -8,11 +9,9 @@ use plait_base::Digest;
 use plait_replica::BACKUP_CONTENTS_MAX;
 use plait_replica::tree::{Answer, Attr, Ino, Kind, Part, Query, Tree};
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
-use std::fs::{self, File, Permissions};
+use std::fs::File;
 use std::io::{BufWriter, Write};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, PermissionsExt, symlink};
+use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::rc::Rc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -33,7 +32,7 @@ impl Drop for Plain {
 struct Dump<'a> {
     tree: &'a Tree,
     source: &'a mut Source,
-    dir: &'a Path,
+    copies: PlainCopies<'a>,
     /// The parts that are not written yet, and the size of their chunks.
     parts: Vec<(Rc<Plain>, Part)>,
     bytes: u64,
@@ -43,9 +42,9 @@ struct Dump<'a> {
 
 /// Returns the number of regular files.
 pub fn dump(tree: &Tree, source: &mut Source, dir: &Path) -> Result<u64> {
-    ["files", "long-paths"].iter().try_for_each(|inside| fs::create_dir(dir.join(inside)))?;
+    let copies = PlainCopies::new(dir)?;
     let mut listing = BufWriter::new(File::create(dir.join(LISTING)).context(LISTING)?);
-    let mut dump = Dump { tree, source, dir, parts: Vec::new(), bytes: 0, linked: BTreeMap::new() };
+    let mut dump = Dump { tree, source, copies, parts: Vec::new(), bytes: 0, linked: BTreeMap::new() };
     let (mut left, mut files) = (dump.entries(Ino::ROOT, b"")?, 0);
     while let Some((path, attr)) = left.pop() {
         let line = dump.one(&path, attr).with_context(|| String::from_utf8_lossy(&path).into_owned())?;
@@ -57,8 +56,6 @@ pub fn dump(tree: &Tree, source: &mut Source, dir: &Path) -> Result<u64> {
     }
     dump.write_parts()?;
     listing.flush().context(LISTING)?;
-    // It stays only if it has something.
-    let _ = fs::remove_dir(dir.join("long-paths"));
     Ok(files)
 }
 
@@ -79,7 +76,7 @@ impl Dump<'_> {
     }
 
     fn one(&mut self, path: &[u8], attr: Attr) -> Result<Line> {
-        let (ino, plain) = (attr.ino, place(self.dir, path));
+        let ino = attr.ino;
         let mut line = Line {
             path: Text::of(path),
             kind: KINDS.iter().find(|(kind, _)| *kind == attr.kind).context("an unknown kind")?.1.to_owned(),
@@ -92,6 +89,7 @@ impl Dump<'_> {
             target: None,
             same_as: self.linked.get(&ino).cloned(),
             xattrs: Vec::new(),
+            stored_as: None,
         };
         if attr.links > 1 && attr.kind != Kind::Directory {
             self.linked.entry(ino).or_insert_with(|| line.path.clone());
@@ -104,25 +102,24 @@ impl Dump<'_> {
             }
         }
         match (attr.kind, &line.same_as) {
-            (Kind::Directory, _) => fs::create_dir(&plain)?,
-            (Kind::File, Some(first)) => fs::hard_link(place(self.dir, first.bytes()), &plain)?,
-            (Kind::File, None) => self.file(&plain, attr)?,
+            (Kind::Directory, _) => self.copies.directory(&mut line)?,
+            (Kind::File, Some(_)) => self.copies.link(&mut line),
+            (Kind::File, None) => self.file(&mut line, attr)?,
             (Kind::Link, _) => {
                 let Answer::Target(target) = self.ask(Query::Target { ino })? else {
                     bail!("a link has no target")
                 };
-                symlink(OsStr::from_bytes(&target), &plain)?;
                 line.target = Some(Text::of(&target));
+                self.copies.link(&mut line);
             }
             _ => {}
         }
         Ok(line)
     }
 
-    fn file(&mut self, plain: &Path, attr: Attr) -> Result<()> {
-        let file = File::create_new(plain)?;
+    fn file(&mut self, line: &mut Line, attr: Attr) -> Result<()> {
+        let file = self.copies.file(line)?;
         file.set_len(attr.size)?;
-        file.set_permissions(Permissions::from_mode(u32::from(attr.mode) & 0o777 | 0o600))?;
         let plain = Rc::new(Plain(file, attr));
         let Answer::Parts(_, parts) = self.ask(Query::Parts { ino: attr.ino, at: 0, bytes: attr.size })?
         else {

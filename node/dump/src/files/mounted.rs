@@ -1,6 +1,7 @@
 //! Reads the shared files from a mount of GlusterFS into a backup, and writes those of a backup onto one.
 
-use super::{KINDS, LISTING, Line, WRITABLE, listing, place};
+use super::plain::PlainCopies;
+use super::{KINDS, LISTING, Line, WRITABLE, listing};
 use crate::manifest::Text;
 use crate::source::NodeLost;
 use anyhow::{Context, Result, ensure};
@@ -60,6 +61,7 @@ fn is_shared(path: &Path) -> bool {
 struct Walk<'a> {
     mount: &'a Path,
     dir: &'a Path,
+    copies: PlainCopies<'a>,
     /// The first name of each file that has several, and its size.
     linked: BTreeMap<u64, (Text, u64)>,
     buffer: Vec<u8>,
@@ -70,7 +72,9 @@ struct Walk<'a> {
 /// Returns the number of regular files, and a sentence for each entry outside the shared directories.
 pub fn dump(mount: &Path, dir: &Path) -> Result<(u64, Vec<String>)> {
     let buffer = vec![0; XATTR_BYTES_MAX];
-    let mut walk = Walk { mount, dir, linked: BTreeMap::new(), buffer, files: 0, left_out: Vec::new() };
+    let copies = PlainCopies::new(dir)?;
+    let mut walk =
+        Walk { mount, dir, copies, linked: BTreeMap::new(), buffer, files: 0, left_out: Vec::new() };
     let walked = open(mount).map_err(anyhow::Error::from).and_then(|root| {
         walk.all()?;
         // If the mount has ended during the walk, all later entries seemed to be removed.
@@ -89,7 +93,6 @@ pub fn dump(mount: &Path, dir: &Path) -> Result<(u64, Vec<String>)> {
 
 impl Walk<'_> {
     fn all(&mut self) -> Result<()> {
-        ["files", "long-paths"].iter().try_for_each(|inside| fs::create_dir(self.dir.join(inside)))?;
         let mut listing = BufWriter::new(File::create(self.dir.join(LISTING)).context(LISTING)?);
         let mut left = self.entries(b"")?;
         while let Some(path) = left.pop() {
@@ -107,8 +110,6 @@ impl Walk<'_> {
                 left.extend(entries.unwrap_or_default());
             }
         }
-        // It stays only if it has something.
-        let _ = fs::remove_dir(self.dir.join("long-paths"));
         listing.flush().context(LISTING)
     }
 
@@ -123,7 +124,7 @@ impl Walk<'_> {
     }
 
     fn one(&mut self, path: &[u8]) -> io::Result<Line> {
-        let (from, plain) = (self.mount.join(OsStr::from_bytes(path)), place(self.dir, path));
+        let from = self.mount.join(OsStr::from_bytes(path));
         let facts = fs::symlink_metadata(&from)?;
         let at = TYPES.iter().position(|it| *it == FileType::from_raw_mode(facts.mode() as sys::RawMode));
         let (kind, word) = KINDS[at.ok_or(Errno::INVAL)?];
@@ -145,15 +146,15 @@ impl Walk<'_> {
             target: None,
             same_as: first.map(|(name, _)| name),
             xattrs: self.xattrs(&from)?,
+            stored_as: None,
         };
         match (kind, &line.same_as) {
-            (Kind::Directory, _) => fs::create_dir(&plain)?,
-            (Kind::File, Some(first)) => fs::hard_link(place(self.dir, first.bytes()), &plain)?,
-            (Kind::File, None) => line.size = copy_out(&from, &facts, &plain)?,
+            (Kind::Directory, _) => self.copies.directory(&mut line)?,
+            (Kind::File, Some(_)) => self.copies.link(&mut line),
+            (Kind::File, None) => self.copy_out(&from, &facts, &mut line)?,
             (Kind::Link, _) => {
-                let target = fs::read_link(&from)?;
-                symlink(&target, &plain)?;
-                line.target = Some(Text::of(target.as_os_str().as_bytes()));
+                line.target = Some(Text::of(fs::read_link(&from)?.as_os_str().as_bytes()));
+                self.copies.link(&mut line);
             }
             _ => {}
         }
@@ -161,6 +162,18 @@ impl Walk<'_> {
             self.linked.entry(facts.ino()).or_insert_with(|| (line.path.clone(), line.size));
         }
         Ok(line)
+    }
+
+    /// Sets the line's size to that of the copy, which differs from that in `facts` if the file is being written.
+    fn copy_out(&mut self, from: &Path, facts: &Metadata, line: &mut Line) -> io::Result<()> {
+        let mut from = File::open(from)?;
+        let mut copy = self.copies.file(line)?;
+        let place = line.place(self.dir);
+        line.size = io::copy(&mut from, &mut copy).inspect_err(|_| drop(fs::remove_file(place)))?;
+
+        // A restore takes the time from the listing.
+        let _ = copy.set_modified(facts.modified()?);
+        Ok(())
     }
 
     fn xattrs(&mut self, path: &Path) -> io::Result<Vec<(Text, Text)>> {
@@ -180,15 +193,6 @@ impl Walk<'_> {
         }
         Ok(all)
     }
-}
-
-/// Returns the size of the copy, which differs from that in `facts` if the file is being written.
-fn copy_out(from: &Path, facts: &Metadata, to: &Path) -> io::Result<u64> {
-    let (mut from, mut copy) = (File::open(from)?, File::create_new(to)?);
-    let bytes = io::copy(&mut from, &mut copy).inspect_err(|_| drop(fs::remove_file(to)))?;
-    copy.set_permissions(Permissions::from_mode(facts.mode() & 0o777 | 0o600))?;
-    copy.set_modified(facts.modified()?)?;
-    Ok(bytes)
 }
 
 /// Writes the files of a backup onto a new volume. Returns a sentence for each extended attribute that it refuses.

@@ -5,10 +5,10 @@
 
 use super::engine::Engine;
 use super::literal::{self, name, text};
+use super::names::file_of;
 use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS};
 use crate::manifest::{Ids, Manifest, Password};
 use anyhow::{Context, Result};
-use plait_base::Digest;
 use plait_sql::Login;
 use plait_store::objects::Kind;
 use plait_store::{Store, TableInfo, names};
@@ -75,17 +75,6 @@ pub fn definitions(engine: &mut Engine) -> Result<[(&'static str, String); 3]> {
     let all =
         [(TABLES, dump.tables(&tables)?), (PROGRAMS, dump.programs(&tables)?), (VIEWS, dump.views(views)?)];
     Ok(all.map(|(file, statements)| (file, script(&statements))))
-}
-
-/// A name for the file with a table's rows. It has a hash if the table's name can't be a part of it.
-pub(super) fn file_of(database: &str, table: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    let plain = |name: &str| name.chars().filter(|letter| is_plain(*letter)).collect::<String>();
-    if database.chars().chain(table.chars()).all(is_plain) {
-        return format!("2-{database}.{table}.sql");
-    }
-    let hash = Digest::of(&[database.as_bytes(), b"\0", table.as_bytes()]).short();
-    format!("2-{}.{}-{hash:016x}.sql", plain(database), plain(table))
 }
 
 pub(super) fn script(statements: &[String]) -> String {

@@ -7,7 +7,7 @@ use plait_sql::{
     Client, Context, Local, PART_BYTES, Progress, Reply, Request, Rest, RowList, Session, StepResult,
 };
 use plait_store::versions::Versions;
-use plait_store::{Op, Store, Verdict};
+use plait_store::{Op, Store, Verdict, named, op};
 
 pub struct Engine {
     pub store: Store,
@@ -30,7 +30,15 @@ impl Engine {
         let local = Outlined::new(Local::new(slot));
         let session = Outlined::new(Session::new(slot));
         let mut engine = Engine { store, client, local, session, now };
+        engine.release_locks();
         engine.new_session().map(|()| engine)
+    }
+
+    /// The copy of a node's store has the locks of that cluster's sessions, which would never release them here.
+    fn release_locks(&mut self) {
+        if self.store.table(named::TABLE, self.store.applied()).is_some() {
+            self.apply(&Op::Drop(op::Drop { name: named::TABLE.to_owned(), ..op::Drop::default() }).encode());
+        }
     }
 
     /// Resets all settings of the session.

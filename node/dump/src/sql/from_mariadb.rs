@@ -1,21 +1,28 @@
 //! Writes the contents of a real MariaDB server into the same files as a store's, from one snapshot.
 //!
 //! Invariant: the manifest names each object for which these files have no place.
+//! Not here: the tables that differ between the nodes (`copies`), and the objects that Plait lacks (`only_mariadb`).
 
 use super::dump::{Inserts, SETTINGS, program, script};
+use super::galera::Node;
 use super::literal::{self, name, text};
-use super::mariadb::MariaDb;
-use super::{DIR, PROGRAMS, TABLES, USERS, VIEWS, characters, storage};
+use super::mariadb::{MariaDb, Refused};
+use super::only_mariadb::OnlyMariaDb;
+use super::{DIR, PROGRAMS, TABLES, USERS, VIEWS, characters, copies, history, storage};
 use crate::manifest::{Ids, Manifest, Password};
 use anyhow::{Context, Result};
 use plait_base::lexer::Lexer;
+use plait_base::risk::Storage;
 use plait_sql::Cell;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-const OWN_DATABASES: &str = "('mysql', 'sys', 'information_schema', 'performance_schema')";
+pub(super) const OWN_DATABASES: &str = "('mysql', 'sys', 'information_schema', 'performance_schema')";
 /// Length of the hash for `caching_sha2_password`. MariaDB has none, so it is left as zeros, which no password has.
 const SHA2_HASH_BYTES: usize = 32;
+
+/// A database and a name.
+pub(super) type TableName = (String, String);
 
 /// The way in which a column's values are written.
 #[derive(Clone, Copy)]
@@ -55,13 +62,147 @@ fn push(out: &mut Vec<u8>, value: Option<&[u8]>, form: Form) -> Result<()> {
 }
 
 /// Reads `columns` of the objects that a table of `information_schema` lists, in the order of their names.
-fn listed(server: &mut MariaDb, table: &str, columns: &str, more: &str) -> Result<Vec<Vec<String>>> {
+pub(super) fn listed(
+    server: &mut MariaDb,
+    table: &str,
+    columns: &str,
+    more: &str,
+) -> Result<Vec<Vec<String>>> {
     let schema = columns.split(',').next().unwrap_or_default();
-    let mut rows = server.texts(format!(
+    let mut rows = server.catalogue(format!(
         "SELECT {columns} FROM information_schema.{table} WHERE {schema} NOT IN {OWN_DATABASES} {more}"
     ))?;
     rows.sort_by(|one, other| one[..2].cmp(&other[..2]));
     Ok(rows)
+}
+
+/// The engine of each table that has rows.
+pub(super) fn tables(server: &mut MariaDb) -> Result<BTreeMap<TableName, String>> {
+    let all = listed(
+        server,
+        "tables",
+        "table_schema, table_name, engine",
+        "AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED')",
+    )?;
+    Ok(all.into_iter().map(|row| ((row[0].clone(), row[1].clone()), row[2].clone())).collect())
+}
+
+/// The columns of a table whose values are stored.
+pub(super) struct Columns {
+    /// They are quoted.
+    names: Vec<String>,
+    expressions: Vec<String>,
+    forms: Vec<Form>,
+    has_history: bool,
+}
+
+impl Columns {
+    pub(super) fn of(server: &mut MariaDb, (database, table): &TableName) -> Result<Columns> {
+        // This takes the table's definition, so that it can't change between the list and the rows of a transaction.
+        server.texts(format!("SELECT 0 FROM {}.{} LIMIT 0", name(database), name(table)))?;
+        let columns = server.catalogue(format!(
+            "SELECT column_name, data_type, character_set_name, table_schema, table_name FROM information_schema.columns \
+             WHERE table_schema = {} AND table_name = {} AND is_generated = 'NEVER' ORDER BY ordinal_position",
+            text(database),
+            text(table)
+        ))?;
+
+        let columns: Vec<_> = columns.iter().filter(|it| it[3] == *database && it[4] == *table).collect();
+        let (expressions, forms) =
+            columns.iter().map(|it| selected(&it[0], &it[1], !it[2].is_empty())).unzip();
+        Ok(Columns {
+            names: columns.iter().map(|it| name(&it[0])).collect(),
+            expressions,
+            forms,
+            has_history: false,
+        })
+    }
+
+    /// The same for all versions of the rows. `period` has the quoted columns of their start and end.
+    pub(super) fn of_all_versions(mut self, period: Vec<String>) -> Columns {
+        self.forms.extend(period.iter().map(|_| Form::Text));
+        self.expressions.extend(period.clone());
+        self.names.extend(period);
+        Columns { has_history: true, ..self }
+    }
+
+    pub(super) fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Returns the number of rows.
+    pub(super) fn write(&self, server: &mut MariaDb, table: &TableName, mut inserts: Inserts) -> Result<u64> {
+        self.each_row(server, table, &mut |values| {
+            inserts.row(|out| {
+                out.extend(values);
+                Ok(())
+            })
+        })?;
+        inserts.finish()
+    }
+
+    /// Gives each row to `each`, as its literals with commas between them.
+    pub(super) fn each_row(
+        &self,
+        server: &mut MariaDb,
+        (database, table): &TableName,
+        each: &mut dyn FnMut(&[u8]) -> Result<()>,
+    ) -> Result<()> {
+        let list = if self.names.is_empty() { "0".to_owned() } else { self.expressions.join(",") };
+        let versions = if self.has_history { "FOR SYSTEM_TIME ALL" } else { "" };
+        // A scan of another index would give another order in each server.
+        let select = format!("SELECT {list} FROM {}.{} {versions} USE INDEX ()", name(database), name(table));
+
+        let mut values = Vec::new();
+        server.rows(select, &mut |row| {
+            values.clear();
+            for (at, (value, form)) in row.iter().zip(&self.forms).enumerate() {
+                values.extend((at > 0).then_some(b','));
+                push(&mut values, value.as_deref(), *form)?;
+            }
+            each(&values)
+        })
+    }
+}
+
+/// A table whose rows are written.
+pub(super) struct Table {
+    create: String,
+    storage: Storage,
+    rows: u64,
+}
+
+impl Table {
+    /// Writes a table's rows into `dir`, as those of the table `stored_as` in the same database.
+    pub(super) fn read(
+        server: &mut MariaDb,
+        table: &TableName,
+        stored_as: &str,
+        dir: &Path,
+    ) -> Result<Table> {
+        let columns = Columns::of(server, table)?;
+        let rows = columns.write(server, table, Inserts::new(dir, &table.0, stored_as, &columns.names))?;
+
+        let quoted = name(&table.1);
+        server.texts(format!("USE {}", name(&table.0)))?;
+        let shown = server
+            .texts(format!("SHOW CREATE TABLE {quoted}"))?
+            .concat()
+            .pop()
+            .context("it has no definition")?;
+        let mut create = characters::restore(server, &quoted, &shown)?;
+        if stored_as != table.1 {
+            create = without_foreign_keys(&create).replacen(&quoted, &name(stored_as), 1);
+        }
+        Ok(Table { create, storage: storage::of_definition(&shown), rows })
+    }
+}
+
+/// A second copy of a table must not take the names of its foreign keys, nor hinder changes of the tables that they name.
+fn without_foreign_keys(create: &str) -> String {
+    let is_foreign_key = |line: &str| line.starts_with("  CONSTRAINT ") && line.contains("` FOREIGN KEY (");
+    let kept: Vec<&str> = create.split('\n').filter(|line| !is_foreign_key(line)).collect();
+    kept.join("\n").replace(",\n) ENGINE=", "\n) ENGINE=")
 }
 
 /// The id counters. Their numbers are 0, because MariaDB has none that outlives a change of the table.
@@ -77,16 +218,26 @@ pub fn ids(server: &mut MariaDb, home: &str) -> Result<Vec<Ids>> {
 struct Dump<'a> {
     server: &'a mut MariaDb,
     manifest: &'a mut Manifest,
-    dir: &'a Path,
     /// The collation of each database.
     databases: BTreeMap<String, String>,
+    only_mariadb: OnlyMariaDb,
 }
 
 /// Writes the directory `sql` into `dir`, and the facts about it into the manifest, which names the home database.
-/// The users of the cluster's settings are left to those.
-pub fn dump(server: &mut MariaDb, users: &[&str], dir: &Path, manifest: &mut Manifest) -> Result<()> {
-    let dir = &dir.join(DIR);
+/// `nodes` are all those of the server's cluster, or none. The users of the cluster's settings are left to those.
+pub fn dump(
+    server: &mut MariaDb,
+    nodes: &mut [Node],
+    users: &[&str],
+    dir: &Path,
+    manifest: &mut Manifest,
+) -> Result<()> {
+    let (backup, dir) = (dir, &dir.join(DIR));
     std::fs::create_dir(dir).context(DIR)?;
+    // These may wait for locks, so they come before the snapshot, which would hold up changes of the schema meanwhile.
+    let replicated = copies::replicated_engines(server)?;
+    let mut read = copies::read(nodes, &replicated, dir, manifest)?;
+
     let begin = [
         "SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ",
         "START TRANSACTION WITH CONSISTENT SNAPSHOT",
@@ -96,9 +247,34 @@ pub fn dump(server: &mut MariaDb, users: &[&str], dir: &Path, manifest: &mut Man
     let databases = databases.into_iter().map(|row| (row[0].clone(), row[1].clone())).collect();
     let all = listed(server, "tables", "table_schema, table_name, table_type, engine", "")?;
     let (views, tables): (Vec<_>, Vec<_>) = all.into_iter().partition(|row| row[2] == "VIEW");
-    let mut dump = Dump { server, manifest, dir, databases };
+
+    for row in tables.iter().filter(|row| row[2] != "SEQUENCE") {
+        let (table, whole, engine) = ((row[0].clone(), row[1].clone()), row[..2].join("."), row[3].as_str());
+        if row[2] == "SYSTEM VERSIONED" {
+            let history = format!("the history of {whole}");
+            if !read.contains_key(&table)
+                && history::write(server, &table, backup).context(history.clone())?
+            {
+                manifest.only_mariadb.push(history);
+            } else {
+                manifest.left_out.push(format!("{history} is left out: MariaDB could not load it"));
+            }
+        }
+        if read.contains_key(&table) {
+            continue;
+        }
+        if !nodes.is_empty() && !replicated.contains(&engine) {
+            return Err(Refused::new_object(&whole).into());
+        }
+        manifest.caveats.extend((engine != "InnoDB").then(|| copies::caveat(&whole, engine, "one node")));
+        let rows = Table::read(server, &table, &table.1, dir).context(whole)?;
+        read.insert(table, rows);
+    }
+
+    let mut dump = Dump { server, manifest, databases, only_mariadb: OnlyMariaDb::default() };
+    dump.only_mariadb.definitions(dump.server, &dump.databases)?;
     let files = [
-        (TABLES, dump.tables(&tables)?),
+        (TABLES, dump.tables(read)),
         (PROGRAMS, dump.programs()?),
         (VIEWS, dump.views(&views)?),
         (USERS, dump.users(users)?),
@@ -106,9 +282,10 @@ pub fn dump(server: &mut MariaDb, users: &[&str], dir: &Path, manifest: &mut Man
     for (file, statements) in files {
         std::fs::write(dir.join(file), script(&statements)).context(file)?;
     }
-    for row in listed(dump.server, "events", "event_schema, event_name", "")? {
-        dump.leave_out("event", &row);
-    }
+    dump.only_mariadb.events(dump.server, nodes)?;
+    let objects = dump.only_mariadb.write(dir)?;
+    manifest.only_mariadb.extend(objects);
+
     let numbered = (1..).zip(ids(server, &manifest.database)?);
     manifest.ids = numbered.map(|(number, ids)| Ids { number, ..ids }).collect();
     manifest.has_complete_definitions = true;
@@ -116,12 +293,6 @@ pub fn dump(server: &mut MariaDb, users: &[&str], dir: &Path, manifest: &mut Man
 }
 
 impl Dump<'_> {
-    fn leave_out(&mut self, kind: &str, object: &[String]) {
-        self.manifest
-            .left_out
-            .push(format!("the {kind} {} is left out: a backup has none", object[..2].join(".")));
-    }
-
     /// The only row of `SHOW CREATE` for a database and a name. Also adds the statement that selects the database.
     fn show(&mut self, kind: &str, object: &[String], out: &mut Vec<String>) -> Result<Vec<String>> {
         let select = format!("USE {}", name(&object[0]));
@@ -133,79 +304,35 @@ impl Dump<'_> {
         self.server.texts(&show).and_then(|mut rows| rows.pop().context("it has no answer")).context(show)
     }
 
-    fn tables(&mut self, tables: &[Vec<String>]) -> Result<Vec<String>> {
+    fn tables(&mut self, tables: BTreeMap<TableName, Table>) -> Vec<String> {
         let mut out = Vec::new();
         for (database, collation) in &self.databases {
             out.push(format!("CREATE DATABASE IF NOT EXISTS {}", name(database)));
             out.push(format!("ALTER DATABASE {} COLLATE {collation}", name(database)));
         }
-        for table in tables {
-            let (whole, engine) = (table[..2].join("."), table[3].as_str());
-            match table[2].as_str() {
-                "SEQUENCE" => {
-                    self.leave_out("sequence", table);
-                    continue;
-                }
-                "SYSTEM VERSIONED" => self.leave_out("history of", table),
-                _ => {}
-            }
-            self.manifest.counts.tables += 1;
-            // The rows come first: the transaction then holds the table's definition.
-            self.manifest.counts.rows += self.rows(&table[0], &table[1]).with_context(|| whole.clone())?;
-            let shown = self.show("TABLE", table, &mut out)?.remove(1);
-            self.manifest
-                .storage
-                .insert(self.manifest.dotted(&table[0], &table[1]), storage::of_definition(&shown));
-            out.push(
-                characters::restore(self.server, &name(&table[1]), &shown).with_context(|| whole.clone())?,
-            );
-            let caveat = match engine {
-                "InnoDB" => continue,
-                "MEMORY" => "MariaDB empties it when it starts, so also in a restore",
-                _ => {
-                    "Galera does not replicate its rows; the backup has those of one node, from outside the snapshot"
-                }
-            };
-            self.manifest.caveats.push(format!("{whole} has the engine {engine}: {caveat}"));
-        }
-        Ok(out)
-    }
 
-    /// Returns the number of rows.
-    fn rows(&mut self, database: &str, table: &str) -> Result<u64> {
-        let columns = self.server.texts(format!(
-            "SELECT column_name, data_type, character_set_name, table_schema, table_name FROM information_schema.columns \
-             WHERE table_schema = {} AND table_name = {} AND is_generated = 'NEVER' ORDER BY ordinal_position",
-            text(database),
-            text(table)
-        ))?;
-        let columns: Vec<_> = columns.iter().filter(|it| it[3] == database && it[4] == table).collect();
-        let (list, forms): (Vec<String>, Vec<Form>) =
-            columns.iter().map(|it| selected(&it[0], &it[1], !it[2].is_empty())).unzip();
-        let names: Vec<String> = columns.iter().map(|it| name(&it[0])).collect();
-        let mut inserts = Inserts::new(self.dir, database, table, &names);
-        let list = if list.is_empty() { "0".to_owned() } else { list.join(",") };
-        // A scan of another index would give another order in each server.
-        let select = format!("SELECT {list} FROM {}.{} USE INDEX ()", name(database), name(table));
-        self.server.rows(select, &mut |row| {
-            inserts.row(|out| {
-                row.iter().zip(&forms).enumerate().try_for_each(|(at, (value, form))| {
-                    out.extend((at > 0).then_some(b','));
-                    push(out, value.as_deref(), *form)
-                })
-            })
-        })?;
-        inserts.finish()
+        let mut selected = None;
+        for ((database, table), Table { create, storage, rows }) in tables {
+            self.manifest.counts.tables += 1;
+            self.manifest.counts.rows += rows;
+            self.manifest.storage.insert(self.manifest.dotted(&database, &table), storage);
+            if selected.as_ref() != Some(&database) {
+                // Only another node may have the database.
+                if !self.databases.contains_key(&database) {
+                    out.push(format!("CREATE DATABASE IF NOT EXISTS {}", name(&database)));
+                }
+                out.push(format!("USE {}", name(&database)));
+                selected = Some(database);
+            }
+            out.push(create);
+        }
+        out
     }
 
     fn programs(&mut self) -> Result<Vec<String>> {
         let mut out = Vec::new();
-        let order = "ORDER BY routine_type";
+        let order = "AND routine_type NOT LIKE 'PACKAGE%' ORDER BY routine_type";
         for routine in listed(self.server, "routines", "routine_schema, routine_name, routine_type", order)? {
-            if routine[2].starts_with("PACKAGE") {
-                self.leave_out(&routine[2].to_lowercase(), &routine);
-                continue;
-            }
             let row = self.show(&routine[2], &routine, &mut out)?;
             program(&routine[0], self.collation_of(&routine[0])?, &row, &mut out);
         }
@@ -232,7 +359,7 @@ impl Dump<'_> {
 
     fn collation_of(&self, database: &str) -> Result<&str> {
         let found = self.databases.get(database).map(String::as_str);
-        found.with_context(|| format!("the database {database} was created during the backup"))
+        Ok(found.ok_or_else(|| Refused::new_object(database))?)
     }
 
     /// A view comes after those that it names.
@@ -268,8 +395,12 @@ impl Dump<'_> {
             let hash: Option<Vec<u8>> = (0..digits.len()).step_by(2).map(byte).collect();
             let Some(mut hashes) = hash.filter(|_| it[2] == "mysql_native_password" && it[6].is_empty())
             else {
-                let why = "a backup has no roles, and only users with mysql_native_password";
-                self.manifest.left_out.push(format!("the account {account} is left out: {why}"));
+                let is_role = !it[6].is_empty();
+                self.only_mariadb.account(
+                    self.server,
+                    &if is_role { name(&it[0]) } else { account },
+                    is_role,
+                )?;
                 continue;
             };
             let password = format!(" IDENTIFIED BY PASSWORD '{}'", it[3]);
@@ -282,9 +413,10 @@ impl Dump<'_> {
                 options.into_iter().filter(|(is_set, _)| *is_set).map(|(_, words)| words).collect();
             out.push(format!("CREATE USER IF NOT EXISTS {account}{options}"));
             let grants = self.server.texts(format!("SHOW GRANTS FOR {account}"))?.concat();
-            let grants = grants.iter().filter(|grant| grant.starts_with("GRANT "));
-            let mut grants: Vec<_> =
-                grants.map(|it| it.replace(&password, "").replace(" REQUIRE SSL", "")).collect();
+            let grants = grants.iter().map(|it| it.replace(&password, "").replace(" REQUIRE SSL", ""));
+            let is_of_role = |grant: &String| !grant.starts_with("GRANT ") || grant.starts_with("GRANT `");
+            let (of_roles, mut grants): (Vec<_>, Vec<_>) = grants.partition(is_of_role);
+            self.only_mariadb.grants(of_roles);
             grants.sort();
             out.append(&mut grants);
             if !hashes.is_empty() {

@@ -2,17 +2,21 @@
 //!
 //! Invariant: all rows come back, or the load fails. A definition that is broken costs only itself, and is named.
 
-use super::dump::file_of;
 use super::engine::Engine;
 use super::literal::{name, unquoted};
 use super::mariadb::{MariaDb, Server};
+use super::names::{file_of, files};
 use super::rescue::rescue;
-use super::{DIR, MODE, PROGRAMS, TABLES, USERS, VIEWS, from_mariadb, moved, storage};
+use super::{
+    DIR, MARIADB_FIRST, MARIADB_LAST, MODE, PROGRAMS, TABLES, USERS, VIEWS, from_mariadb, history, moved,
+    storage,
+};
 use crate::manifest::{Ids, Manifest};
 use anyhow::{Context, Result, ensure};
 use plait_base::lexer::{Kind, Lexer};
 use plait_sql::{Client, Login};
 use plait_store::{Store, names};
+use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
@@ -73,6 +77,8 @@ struct Load<T> {
     /// Set if Plait's definitions are loaded into MariaDB, which gets their declared engines and options from it.
     declaring: Option<Manifest>,
     dir: PathBuf,
+    /// See [`files`].
+    files: BTreeMap<String, PathBuf>,
     with_rows: bool,
     /// The database that the last USE has selected.
     database: String,
@@ -89,20 +95,21 @@ impl Load<Engine> {
         if manifest.has_complete_definitions {
             engine.use_newest_rules();
         }
-        Ok(Load::on(engine, dir, with_rows))
+        Load::on(engine, dir, with_rows)
     }
 }
 
 impl<T: Target> Load<T> {
-    fn on(engine: T, dir: &Path, with_rows: bool) -> Self {
-        Load {
+    fn on(engine: T, dir: &Path, with_rows: bool) -> Result<Self> {
+        Ok(Load {
             engine,
             declaring: None,
             dir: dir.join(DIR),
+            files: files(dir)?,
             with_rows,
             database: String::new(),
             left_out: Vec::new(),
-        }
+        })
     }
 
     fn run(&mut self, statement: String) -> Result<()> {
@@ -119,7 +126,7 @@ impl<T: Target> Load<T> {
     }
 
     fn file(&mut self, file: &str, each: &mut dyn FnMut(&mut Self, String) -> Result<()>) -> Result<()> {
-        let path = self.dir.join(file);
+        let path = self.files.get(file).cloned().unwrap_or_else(|| self.dir.join(file));
         each_statement(&path, &mut |statement| each(self, statement))
             .with_context(|| path.display().to_string())
     }
@@ -135,7 +142,7 @@ impl<T: Target> Load<T> {
         };
         run(self, format!("DROP TABLE IF EXISTS {}", name(table)))?;
         run(self, create)?;
-        if self.with_rows && self.dir.join(&file).exists() {
+        if self.with_rows && self.files.contains_key(&file) {
             self.file(&file, &mut run)?;
         }
         Ok(outcome)
@@ -193,6 +200,20 @@ impl<T: Target> Load<T> {
         })
     }
 
+    /// Runs a file of the objects that only MariaDB knows, if the backup has it.
+    fn only_mariadb(&mut self, file: &str) -> Result<()> {
+        if !self.files.contains_key(file) {
+            return Ok(());
+        }
+        self.file(file, &mut |load, statement| {
+            // The rest of an account's statement may have its password.
+            let start = start_of(statement.split(" IDENTIFIED ").next().unwrap_or_default());
+            let lost = load.run(statement).err().map(|error| format!("{start} is left out: {error}"));
+            load.left_out.extend(lost);
+            Ok(())
+        })
+    }
+
     /// Older releases have written some views before those that they read. So the file is run until no more views come.
     fn views(&mut self) -> Result<()> {
         let mut made = std::collections::BTreeSet::new();
@@ -240,6 +261,8 @@ pub fn load(
     let mut load = Load::new(store, client, dir, manifest, true)?.definitions()?;
     load.each_alone(USERS)?;
     let Load { mut engine, mut left_out, .. } = load;
+    let lacks = |object| format!("{object} is left out: only a restore with --real sql brings it back");
+    left_out.extend(manifest.only_mariadb.iter().map(lacks));
     for password in &manifest.passwords {
         let op = Login::set_hashes(&engine.store, &password.user, &password.host, password.hashes.clone());
         engine.apply(&op.with_context(|| format!("the user {} is missing", password.user))?);
@@ -283,7 +306,15 @@ fn check_rows(rows: u64, manifest: &Manifest) -> Result<()> {
 pub fn fill(server: &Server, dir: &Path, manifest: &Manifest, floors: &[Ids]) -> Result<Vec<String>> {
     let is_move = !manifest.is_real("sql");
     let declaring = is_move.then(|| manifest.clone());
-    let mut load = Load { declaring, ..Load::on(MariaDb::open_to_fill(server)?, dir, true) }.definitions()?;
+    let mut load = Load { declaring, ..Load::on(MariaDb::open_to_fill(server)?, dir, true)? };
+    let histories = history::files(dir)?;
+    if !histories.is_empty() {
+        load.must(format!("SET {} = 1", history::VARIABLE))?;
+        load.files.extend(histories);
+    }
+
+    load.only_mariadb(MARIADB_FIRST)?;
+    let mut load = load.definitions()?;
     load.each_alone(USERS)?;
     let (mut rows, mut database) = (0, String::new());
     load.file(TABLES, &mut |load, statement| {
@@ -301,11 +332,14 @@ pub fn fill(server: &Server, dir: &Path, manifest: &Manifest, floors: &[Ids]) ->
     let changed = |(table, warning)| format!("a value in {table} may have changed: MariaDB says: {warning}");
     load.left_out.extend(load.engine.warnings.iter().map(changed));
     check_rows(rows, manifest)?;
+    // An event may change rows as soon as it exists.
+    load.only_mariadb(MARIADB_LAST)?;
 
     if is_move {
         let mut loaded = Manifest { database: manifest.database.clone(), ..Manifest::default() };
-        let dump =
-            |to: &Path| from_mariadb::dump(&mut MariaDb::open(server)?, &[server.user], to, &mut loaded);
+        let dump = |to: &Path| {
+            from_mariadb::dump(&mut MariaDb::open(server)?, &mut [], &[server.user], to, &mut loaded)
+        };
         load.left_out.extend(moved::differences(dir, dump)?);
         let in_memory = loaded.storage.iter().filter(|(_, it)| it.engine.as_deref() == Some("MEMORY"));
         load.left_out.extend(in_memory.map(|(table, _)| {

@@ -6,6 +6,7 @@
 use super::DIR;
 use super::literal::{pull, unquoted};
 use super::load::each_statement;
+use super::names::{OF_ROWS, files};
 use anyhow::{Context, Result};
 use plait_base::Digest;
 use plait_base::lexer::{Kind, Lexer};
@@ -101,15 +102,11 @@ pub(super) fn differences(backup: &Path, dump: impl FnOnce(&Path) -> Result<()>)
     dump(&loaded)?;
 
     let mut sentences = Vec::new();
-    for entry in std::fs::read_dir(backup.join(DIR))? {
-        let file = entry?.file_name();
-        if !file.as_encoded_bytes().starts_with(b"2-") {
-            continue;
-        }
-        let mut before = Sums::of(&backup.join(DIR).join(&file), BTreeSet::new())?;
-        let after = Sums::of(&loaded.join(DIR).join(&file), before.doubles.clone())?;
+    for (name, file) in files(backup)?.into_iter().filter(|(name, _)| name.starts_with(OF_ROWS)) {
+        let mut before = Sums::of(&file, BTreeSet::new())?;
+        let after = Sums::of(&loaded.join(DIR).join(name), before.doubles.clone())?;
         if after.doubles != before.doubles {
-            before = Sums::of(&backup.join(DIR).join(&file), after.doubles.clone())?;
+            before = Sums::of(&file, after.doubles.clone())?;
         }
 
         let changed = before.columns.iter().filter(|(name, sum)| after.columns.get(*name) != Some(sum));

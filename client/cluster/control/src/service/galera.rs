@@ -315,7 +315,12 @@ impl Provider for Galera {
     }
 
     async fn backup_words(&self, _: &Place, states: &States, slot: Slot) -> Res<Vec<OsString>> {
-        Ok(vec!["--mariadb".into(), states.cluster.block().sql(slot).to_string().into()])
+        let block = states.cluster.block();
+        let mut slots = Slot::ALL;
+        // If the nodes have different rows in a table, the application has seen those behind the proxy.
+        slots.sort_by_key(|slot| Some(*slot) != states.view.front().main);
+        let nodes = slots.map(|slot| format!("{slot}={}", block.sql(slot))).join(",");
+        Ok(vec!["--mariadb".into(), block.sql(slot).to_string().into(), "--galera".into(), nodes.into()])
     }
 }
 
