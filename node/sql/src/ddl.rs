@@ -13,6 +13,7 @@ pub(crate) mod column;
 pub(crate) mod create;
 pub(crate) mod database;
 mod draft;
+pub(crate) mod event;
 pub(crate) mod hidden;
 pub(crate) mod routine;
 mod selected;

@@ -4,8 +4,8 @@
 //! a function of their own, or are refused by their name. All others read or write rows, and go to `statement`.
 
 use crate::contention::table_locks;
-use crate::ddl::actions;
-use crate::parse::command::{self, Command, EventStatement};
+use crate::ddl::{actions, event};
+use crate::parse::command::{self, Command};
 use crate::parse::cursor::unsupported;
 use crate::parse::rows;
 use crate::parse::show::{OfNode, Subject, Upkeep};
@@ -137,28 +137,6 @@ fn compound(it: &mut Planning<'_>, _: &[&str]) -> Actions {
     Ok(vec![Action::Script(Control::Call(Box::new(interpreter)))])
 }
 
-/// Plans a statement about an event. Plait has none, but a seed file that makes one must load.
-fn event(statement: EventStatement, vars: &mut Vars) -> Result<Action, Error> {
-    let EventStatement { name, creates, if_exists } = statement;
-    let database = vars.database_or_selected(name.database.as_deref())?.to_owned();
-    vars.may(Privilege::EVENT, &database, None)?;
-
-    let (name, unknown) = (&name.name, format!("Unknown event '{}'", name.name));
-    if creates {
-        vars.warn(
-            1235,
-            format!(
-                "the event {database}.{name} is passed over and never runs: Plait has no scheduled events"
-            ),
-        );
-    } else if if_exists {
-        vars.note(1305, unknown);
-    } else {
-        return Err(crate::ddl::refuse(1539, "HY000", unknown));
-    }
-    Ok(Action::Commit)
-}
-
 fn not_supported(_: &mut Planning<'_>, words: &[&str]) -> Actions {
     unsupported(words.join(" "))
 }
@@ -222,7 +200,7 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
                 Action::AfterCommit(Box::new(Action::Aside(run)))
             }
         }
-        Command::Event(statement) => event(statement, vars)?,
+        Command::Event(statement) => event::plan(&statement, vars)?,
         Command::Kill { target, is_query } => kill::ask(&target, is_query, vars, ctx).map(|()| done())?,
         Command::Flush { locks: true } => table_locks::read_lock(vars)?,
         Command::Flush { locks: false } => Action::Commit,

@@ -11,6 +11,7 @@ pub(crate) mod cursor;
 pub(crate) mod delimited;
 pub(crate) mod dialect;
 mod escapes;
+pub(crate) mod event;
 pub(crate) mod expression;
 pub(crate) mod forms;
 pub mod items;

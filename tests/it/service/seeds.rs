@@ -164,12 +164,11 @@ fn no_port_of_the_cluster_answers_while_it_is_filled() {
 }
 
 /// Statements of real projects' init files that tune a server, and for each the words of its warning.
-const PASSED_OVER: [(&str, &str); 6] = [
+const PASSED_OVER: [(&str, &str); 5] = [
     ("SET GLOBAL max_connections = 500", "host.sql_connections_max"),
     ("SET GLOBAL max_allowed_packet = 1073741824", "host.sql_packet_bytes_max"),
-    ("SET GLOBAL event_scheduler = ON", "event_scheduler has no effect"),
     (
-        "DROP EVENT IF EXISTS e; CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO DELETE FROM t",
+        "DROP EVENT IF EXISTS e; /*!50106 CREATE*/ /*!50106 EVENT e ON SCHEDULE EVERY 1 DAY DO DELETE FROM t */",
         "shop.e is passed over",
     ),
     (

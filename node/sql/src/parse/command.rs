@@ -5,6 +5,7 @@
 
 use crate::parse::alter::{AlterTable, alter_table, create_index, drop_index};
 use crate::parse::cursor::{Cursor, unsupported};
+use crate::parse::event::{self, EventStatement};
 use crate::parse::expression::{Expression, expression};
 use crate::parse::name::{Account, TableRef};
 use crate::parse::set::{self, Setting, Transaction};
@@ -43,14 +44,6 @@ pub enum Command {
     Set(Vec<Setting>),
     Transaction(Transaction),
     Use(String),
-}
-
-/// CREATE, ALTER or DROP EVENT, without the event's definition.
-#[derive(Debug)]
-pub struct EventStatement {
-    pub name: TableRef,
-    pub creates: bool,
-    pub if_exists: bool,
 }
 
 /// A statement that changes the catalogue with one operation.
@@ -144,7 +137,7 @@ fn command(p: &mut Parser<'_>, source: &Source) -> Result<Command, Error> {
     if let Some(statement) = users::statement(p)? {
         return Ok(Command::Define(Definition::Users(statement)));
     }
-    if let Some(statement) = event(p)? {
+    if let Some(statement) = event::statement(p, source)? {
         return Ok(Command::Event(statement));
     }
     if p.eat("KILL") {
@@ -188,26 +181,6 @@ pub fn kill(p: &mut Parser<'_>) -> Result<(Expression, bool), Error> {
     Ok((expression(p)?, is_query))
 }
 
-/// Reads a statement about an event; `None` if another statement comes.
-fn event(p: &mut Parser<'_>) -> Result<Option<EventStatement>, Error> {
-    let start = p.index();
-    let Some(verb) = p.eat_one(&["CREATE OR REPLACE", "CREATE", "ALTER", "DROP"]) else { return Ok(None) };
-    if definer(p).is_err() || !p.eat("EVENT") {
-        while p.index() > start {
-            p.prev_token();
-        }
-        return Ok(None);
-    }
-
-    let if_exists = p.eat_one(&["IF EXISTS", "IF NOT EXISTS"]).is_some();
-    let name = p.table()?;
-    if verb.starts_with("CREATE") {
-        p.want("ON SCHEDULE")?;
-    }
-    while verb != "DROP" && p.next_token().token != Token::EOF {}
-    Ok(Some(EventStatement { name, creates: verb.starts_with("CREATE"), if_exists }))
-}
-
 /// The error for an object that Plait does not have, or for a word that names no object.
 fn no_such_object<T>(p: &mut Parser<'_>, verb: &str) -> Result<T, Error> {
     let missing =
@@ -219,7 +192,7 @@ fn no_such_object<T>(p: &mut Parser<'_>, verb: &str) -> Result<T, Error> {
 }
 
 /// Takes ALGORITHM, DEFINER and SQL SECURITY, and returns the definer, and true for INVOKER. `None` is the current user.
-fn definer(p: &mut Parser<'_>) -> Result<(Option<Account>, bool), Error> {
+pub(super) fn definer(p: &mut Parser<'_>) -> Result<(Option<Account>, bool), Error> {
     if p.eat("ALGORITHM") {
         p.want_sign('=')?;
         p.name()?;

@@ -8,6 +8,7 @@ use plait_base::lexer::{Kind, Lexer};
 use sqlparser::tokenizer::Location;
 use std::borrow::Cow;
 use std::cell::Cell;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The version that Plait announces, 8.0.42, as comments write it.
@@ -15,23 +16,39 @@ const VERSION: u32 = 80_042;
 
 /// The text of a request, after [`versioned`].
 #[derive(Debug, Default, Clone)]
-pub struct Source(pub(super) Arc<str>);
+pub struct Source {
+    text: Arc<str>,
+    /// The contents of the version comments that were opened. Most requests have none.
+    comments: Option<Arc<[Range<usize>]>>,
+}
 
 impl Source {
+    pub(super) fn new(text: &str, comments: Vec<Range<usize>>) -> Source {
+        Source { text: text.into(), comments: (!comments.is_empty()).then(|| comments.into()) }
+    }
+
+    /// Returns whether the client has written this place inside a version comment.
+    pub fn is_in_version_comment(&self, place: Location) -> bool {
+        let at = self.places().at(place);
+        self.comments.iter().flat_map(|all| all.iter()).any(|comment| comment.contains(&at))
+    }
+
     /// The text from one place up to another, without blanks at its ends.
     pub fn between(&self, from: Location, to: Location) -> &str {
         self.places().between(from, to)
     }
 
     pub fn places(&self) -> Places<'_> {
-        Places::new(&self.0)
+        Places::new(&self.text)
     }
 }
 
 /// Opens the version comments that apply, and blanks the others. `/*M! … */` is for MariaDB, and never applies.
-pub fn versioned(sql: &str) -> Cow<'_, str> {
+/// Also returns the places of the opened comments in the new text.
+pub fn versioned(sql: &str) -> (Cow<'_, str>, Vec<Range<usize>>) {
+    let mut comments = Vec::new();
     if !sql.contains("/*!") {
-        return sql.into();
+        return (sql.into(), comments);
     }
     let (bytes, mut out) = (sql.as_bytes(), String::with_capacity(sql.len()));
     let (mut lexer, mut copied, mut open) = (Lexer::new(sql), 0, None);
@@ -43,7 +60,7 @@ pub fn versioned(sql: &str) -> Cow<'_, str> {
                 let content = token.end + digits;
                 let version = sql[token.end..content].parse().unwrap_or(0);
                 if bytes[token.end - 1] == b'!' && version <= VERSION {
-                    open = Some((out.len(), copied));
+                    open = Some((out.len(), copied, out.len() + token.start - copied));
                     content
                 } else {
                     let Some(close) = sql[token.end..].find("*/") else { break };
@@ -51,7 +68,8 @@ pub fn versioned(sql: &str) -> Cow<'_, str> {
                 }
             }
             Kind::Sign(b'*') if open.is_some() && bytes.get(token.end) == Some(&b'/') => {
-                open = None;
+                let end = out.len() + token.start - copied;
+                comments.extend(open.take().map(|(_, _, start)| start..end));
                 token.end + 1
             }
             _ => continue,
@@ -61,11 +79,11 @@ pub fn versioned(sql: &str) -> Cow<'_, str> {
         (copied, lexer) = (end, Lexer::resume(bytes, end));
     }
     // A comment that is never closed stays as it is, so that the tokenizer reports it.
-    if let Some((length, from)) = open {
+    if let Some((length, from, _)) = open {
         out.truncate(length);
         copied = from;
     }
-    (out + &sql[copied..]).into()
+    ((out + &sql[copied..]).into(), comments)
 }
 
 /// Converts the tokenizer's line and column numbers to offsets in the text. Lookups in ascending order need

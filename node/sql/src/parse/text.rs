@@ -84,7 +84,7 @@ fn detach_variables(tokens: &mut [TokenWithSpan]) {
 }
 
 fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Error> {
-    let mut sql = versioned(sql);
+    let (mut sql, comments) = versioned(sql);
     // MySQL's client sends the line `--` of a dump by itself. The tokenizer takes it for a comment only before a blank.
     if sql.ends_with("--") {
         sql.to_mut().push(' ');
@@ -117,7 +117,7 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
             _ => {}
         }
     }
-    Ok((tokens, Source(sql.into())))
+    Ok((tokens, Source::new(&sql, comments)))
 }
 
 /// A parser for these tokens.

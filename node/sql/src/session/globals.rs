@@ -12,8 +12,7 @@ use std::sync::Arc;
 
 /// Options that only tune a server, or that raise a limit. Seed files often set them, so a new value gets only a warning.
 /// Each has the setting that takes its place, if there is one.
-const TUNING_OPTIONS: [(&str, Option<&str>); 16] = [
-    ("event_scheduler", None),
+const TUNING_OPTIONS: [(&str, Option<&str>); 15] = [
     ("general_log", None),
     ("innodb_buffer_pool_size", None),
     ("innodb_default_row_format", None),
@@ -31,8 +30,8 @@ const TUNING_OPTIONS: [(&str, Option<&str>); 16] = [
     ("query_cache_type", None),
 ];
 
-/// Options that decide what clients may do. They can only get the value that they have.
-const STRICT_OPTIONS: [&str; 2] = ["init_connect", "local_infile"];
+/// Options that decide what runs, or what clients may do. They can only get the value that they have.
+const STRICT_OPTIONS: [&str; 3] = ["event_scheduler", "init_connect", "local_infile"];
 
 /// More variables that `SET GLOBAL` changes on one node, beside the [configured](CONFIGURED_GLOBALS) ones.
 const NODE_GLOBALS: [&str; 7] = [
@@ -124,6 +123,9 @@ impl Vars {
                 return Ok(());
             }
 
+            if *name == "event_scheduler" {
+                return Err(crate::ddl::event::never_runs("SET GLOBAL event_scheduler"));
+            }
             let (_, key) = tuning.ok_or_else(|| Error::Unsupported { what: format!("SET GLOBAL {name}") })?;
             let remedy = key.map_or_else(String::new, |key| format!("; the setting {key} changes it"));
             self.warn(

@@ -330,6 +330,7 @@ scripts!(
     deletes,
     definitions,
     edges,
+    events,
     explains,
     expressions,
     foreign,
