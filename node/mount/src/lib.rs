@@ -12,7 +12,7 @@
 //! Each `read` goes to the node, and bypasses the kernel's page cache. When a file grows, Linux sets the new size
 //! before it drops the cached last page, so a concurrent reader of that page would see zeros.
 //! The page cache is still used for memory mappings, for `sendfile`, and for all reads before Linux 6.6. The module `pages`
-//! refreshes it.
+//! refreshes it. The nodes take turns at pages that a mapping can change (module `mappings`).
 #![cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only mount points are made there"))]
 
 mod apparmor;
@@ -28,6 +28,8 @@ mod front;
 mod invalidate;
 #[cfg(target_os = "linux")]
 mod locks;
+#[cfg(target_os = "linux")]
+mod mappings;
 #[cfg_attr(not(target_os = "linux"), path = "absent.rs")]
 mod mounted;
 #[cfg(target_os = "linux")]
@@ -51,7 +53,7 @@ use std::time::Duration;
 
 pub use apparmor::forbidden;
 pub use mounted::{Mount, mount};
-pub use point::{block, open, remove, vacate};
+pub use point::{block, has_files, open, remove, vacate};
 pub use system::{available, clear, is_writable};
 
 /// Receives the answer to a request, on any thread. It must not block.

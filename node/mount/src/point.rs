@@ -123,12 +123,16 @@ pub fn block(point: &Path) -> Result<(), Error> {
 /// Moves away what programs have written to a mount point while nothing was mounted, because a mount would hide it.
 /// Returns its new place; `None` if there was nothing. Fails if the mount point is in use.
 pub fn vacate(point: &Path) -> Result<Option<PathBuf>, Error> {
-    let failed = |why| Error::Mount { directory: point.to_owned(), why };
-    check_unused(point).map_err(failed)?;
-    if !fs::symlink_metadata(point).is_ok_and(|found| !found.is_symlink()) || has_only_notes(point) {
+    if !has_files(point)? {
         return Ok(None);
     }
-    move_aside(point, point).map(Some).map_err(failed)
+    move_aside(point, point).map(Some).map_err(|why| Error::Mount { directory: point.to_owned(), why })
+}
+
+/// True if a mount would hide somebody's files here. Fails if the mount point is in use.
+pub fn has_files(point: &Path) -> Result<bool, Error> {
+    check_unused(point).map_err(|why| Error::Mount { directory: point.to_owned(), why })?;
+    Ok(fs::symlink_metadata(point).is_ok_and(|found| !found.is_symlink()) && !has_only_notes(point))
 }
 
 /// Removes an unused mount point, unless it has other contents than the notes.
