@@ -3,6 +3,7 @@
 //! Each test is named after its rule. If it fails, it lists every line that breaks the rule.
 
 mod links;
+mod removals;
 mod systems;
 
 use plait_tests::tree::{Source, root, sources};
@@ -263,6 +264,7 @@ const IMPURE_CRATES: &[&str] = &[
     "anyhow",
     "turmoil",
     "chrono",
+    "jiff",
     "time",
 ];
 
