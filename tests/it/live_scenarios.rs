@@ -90,7 +90,7 @@ fn example(name: &str) -> String {
 #[test]
 fn three_services_and_a_kill_before_the_reply_give_the_simulators_answers() {
     let place = Cluster::new("same");
-    test(&place, THREE_SERVICES, &[]).ok();
+    test(&place, THREE_SERVICES, &["--like", "plait"]).ok();
     test(&place, THREE_SERVICES, &["--live"]).ok();
     assert!(private_homes(&place).is_empty());
 }

@@ -108,6 +108,10 @@ fn each_fault_finds_the_program_that_only_it_harms() {
     has(&waiting["sentence"], "1 effect to review, such as: the command fails, and leaves order_keys +1");
     verdict(&sweep(&cluster, "push", &[]), 0);
     has(&verdict(&sweep(&cluster, "push", &["--stale-reads"]), 3)["sentence"], "$PLAIT_SQL_READER");
+    has(
+        &verdict(&sweep(&cluster, "reader", &["--lost-writes"]), 3)["sentence"],
+        "--lost-writes was not tried",
+    );
 
     // The lock has no expiry, so it stays after a failure.
     let swept = verdict(
@@ -189,6 +193,12 @@ fn the_effects_of_cf5ece9_stay_accepted() {
 #[ignore = "nightly"]
 fn the_effects_of_572db7e_stay_accepted() {
     effects_stay_accepted("572db7e");
+}
+
+#[test]
+#[ignore = "nightly"]
+fn the_effects_of_6db6351_stay_accepted() {
+    effects_stay_accepted("6db6351");
 }
 
 /// Each program has another form of line in the file, which users keep in Git.
