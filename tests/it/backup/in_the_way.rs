@@ -5,6 +5,7 @@ use plait_tests::cluster::{Ran, binary, run};
 use std::fs;
 use std::process::Command;
 
+const SCRATCH: &str = ".backups/default/work";
 const TEXT: &str = "the user's own";
 
 /// Runs a command while the user has a file at this path of the home, and removes the file afterwards.
@@ -27,11 +28,11 @@ fn no_command_of_backups_changes_a_users_file() {
         beside(&home, path, || home.plait(&words.split(' ').collect::<Vec<_>>())).refused(code);
     };
     refuses("disk/data/photos/1.jpg", "backup create --repo disk", 7);
-    refuses(".backups/default/work/key", "backup create --key-file .backups/default/work/key", 2);
+    refuses(&format!("{SCRATCH}/key"), &format!("backup create --key-file {SCRATCH}/key"), 2);
     beside(&home, ".backups/default/notes", || home.plait(&["backup", "create", "--prune"])).ok();
 
     for words in ["backup create", "backup verify", "backup restore latest --into copy"] {
-        refuses(".backups/default/work/contents/notes", words, 7);
+        refuses(&format!("{SCRATCH}/contents/notes"), words, 7);
     }
     refuses("shop/run/notes", "backup restore latest --into shop", 7);
     refuses("shop/run/notes", "backup restore latest --into shop --replace", 7);
