@@ -150,10 +150,14 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
         servers.extend(started);
     }
 
-    let measured = match sides.first_chunk().filter(|_| args.long.is_chosen()) {
-        Some(three) => long::run(ctx, &args.long, args.rounds, three).await,
-        None => throughput(ctx, args, &sides).await,
+    let measure = async {
+        match sides.first_chunk().filter(|_| args.long.is_chosen()) {
+            Some(three) => long::run(ctx, &args.long, args.rounds, three).await,
+            None => throughput(ctx, args, &sides).await,
+        }
     };
+    let database = sides[1].db.parse().expect("it is a database's number");
+    let measured = plait_client::modes::with_async(&ctx.control(), database, "", measure).await;
     let cleared = sides.iter().try_for_each(|side| side.ask(&["FLUSHDB"]).map(drop));
     measured.and(cleared).map(|()| ExitCode::SUCCESS)
 }

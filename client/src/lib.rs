@@ -13,6 +13,8 @@ pub use plait_library::{
 #[cfg(feature = "program")]
 pub use plait_cli::{cli, say, verb};
 #[cfg(feature = "program")]
+pub use plait_control::ops::modes;
+#[cfg(feature = "program")]
 pub use plait_control::{
     account, cluster, distribution, fail, faults, home, http, mysql, ports, process, real, slot, supervise,
 };

@@ -65,6 +65,12 @@ fn writable(cluster: &Cluster) {
     });
 }
 
+/// Makes database 1 `async`, and lets it evict.
+fn make_async(cluster: &Cluster) {
+    let set = ["CONFIG", "SET", "repl-ack", "1:async", "maxmemory-async-policy", "allkeys-lru"];
+    assert_eq!(ask(front(cluster), &set).ok(), Some(Answer::Text("OK".into())));
+}
+
 /// Sets numbered keys while `meanwhile` runs. Returns the number of confirmed writes for each writer.
 fn write_while(cluster: &Cluster, db: &str, meanwhile: impl FnOnce(&dyn Fn() -> u64)) -> Vec<u64> {
     let (stop, done) = (AtomicBool::new(false), AtomicU64::new(0));
@@ -268,6 +274,7 @@ fn a_follower_forwards_nothing_over_a_cut(cluster: &Cluster) {
 fn a_planned_failover_loses_no_async_write() {
     let cluster = Cluster::up("cache-failover");
     writable(&cluster);
+    make_async(&cluster);
     handover::no_connection_is_closed(&cluster);
     let confirmed = write_while(&cluster, "1", |done| {
         progress(done, 500);
@@ -285,10 +292,31 @@ fn a_planned_failover_loses_no_async_write() {
     cluster.down();
 }
 
+/// A primary that is cut off goes on until its lease ends, so an `async` database would lose the writes of that time.
+#[test]
+fn no_database_loses_a_write_in_a_partition() {
+    let cluster = Cluster::up("cache-defaults");
+    writable(&cluster);
+    let modes = ask(front(&cluster), &["CONFIG", "GET", "repl-ack"]).expect("it answers");
+    assert_eq!(plait_client::resp::json(&modes)[1], "quorum");
+
+    let confirmed = write_while(&cluster, "1", |done| {
+        progress(done, 100);
+        let old = cluster.leader();
+        isolate(&cluster, old);
+        cluster.plait(&["wait", "--for", "available"]).ok();
+        progress(done, 100);
+        cluster.plait(&["heal"]).ok();
+    });
+    assert_eq!(missing(front(&cluster), "1", &confirmed), 0);
+    cluster.down();
+}
+
 #[test]
 fn wait_counts_the_followers_that_have_the_write() {
     let cluster = Cluster::up("cache-wait");
     writable(&cluster);
+    make_async(&cluster);
     let mut client = select(front(&cluster), "1").expect("it serves");
     let mut followers =
         |wanted, ms| client.ask(&["INCR", "n"]).and_then(|_| client.ask(&["WAIT", wanted, ms])).unwrap();

@@ -257,7 +257,7 @@ fn the_tools_state_the_promise_in_force() {
             http(cluster, 1, "/readyz?verbose"),
         ]
     };
-    assert!(said(&cluster)[0].contains("nothing that was acknowledged is lost"));
+    assert!(cluster.status()["sentence"].to_string().contains("nothing that was acknowledged is lost"));
     cluster.shell("plait cache CONFIG SET repl-ack '1:async 2:async'").ok();
     wait::until("each tool names the async databases", WAIT_MAX, || {
         let is_right = |text: &String| {

@@ -26,7 +26,7 @@ fn a_setting_takes_effect_on_a_running_cluster() {
     let status = cluster.status();
     assert!((0..3).all(|node| status["nodes"][node]["account"]["read"] == "index"), "{status}");
     let after = explained(&cluster, "read");
-    assert_eq!((&after["value"], &after["origin"]), (&"index".into(), &"plait up --set".into()));
+    assert_eq!((&after["value"], &after["origin"]), (&"index".into(), &"cluster.toml".into()));
 
     // `up` without options changes nothing. An invalid setting is refused before any node is stopped.
     let pids = |status: &Value| {

@@ -77,11 +77,14 @@ fn the_files_belong_to_their_user_and_can_be_mounted_for_others() {
 
     cluster.plait(&["up", "--set", "files.directory=shop"]).refused(2);
     let mounts = home.join("srv/shop");
-    fs::create_dir_all(mounts.join("n2/var/local")).expect("a directory");
     cluster.set("files.directory", mounts.to_str().expect("text"));
     if !is_mounted(&cluster.start()) {
         return;
     }
+    cluster.down();
+    fs::remove_file(mounts.join("n2")).expect("an unused mount point is a note");
+    fs::create_dir_all(mounts.join("n2/var/local")).expect("a directory");
+    cluster.start();
     cluster.whole();
     assert!(mounts.join("n2.local-1/var/local").is_dir(), "what a mount would hide is moved aside");
     assert_eq!(

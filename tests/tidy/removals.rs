@@ -17,8 +17,11 @@ const REMOVERS: &[(&str, &str)] = &[
     ("client/cluster/real/src/galera.rs", "MariaDB's data, in the directory of a node"),
     ("client/cluster/real/src/redis.rs", "Redis's log, in the directory of a node"),
     ("client/cluster/real/src/transfer.rs", "Redis's data, in the directory of a node"),
+    (
+        "client/cluster/supervisor/src/directory.rs",
+        "the entries of a cluster's directory that Plait has made",
+    ),
     ("client/cluster/supervisor/src/home.rs", "it defines `remove_tree`, whose callers are in this list"),
-    ("home/contents.rs", "the entries of a cluster's directory that Plait has made"),
     (
         "client/learn/labs/src/sitting.rs",
         "the backups of a lab's cluster, which are kept apart from the user's",

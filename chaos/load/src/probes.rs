@@ -5,7 +5,8 @@ use crate::{Begin, Do, Draws, Service, Txn, Workload};
 use serde_json::Value;
 
 const TABLE: &str = "plait_probe";
-const KEY: &str = "plait:probe";
+/// The counter's key in the cache.
+pub const KEY: &str = "plait:probe";
 
 /// One counter, in a table or in the cache.
 pub struct Counter(pub Service);

@@ -400,7 +400,7 @@ impl Scene<'_> {
         if self.runs_with("cache_classic") {
             all.push("But the cache is classic, like Redis: a primary that is cut off goes on acknowledging writes, and loses them.".to_owned());
         } else if !self.lost().is_empty() || self.hits_leader() {
-            all.push("The cache's async databases are the exception: they acknowledge a write before it is replicated, so they can lose their latest writes.".to_owned());
+            all.push("Only a database of the cache that you have made async can lose its latest writes, because it acknowledges them before they are replicated.".to_owned());
         }
         all
     }

@@ -207,6 +207,8 @@ fn the_bound_spares_quorum_databases(cluster: &Cluster) {
         answers.take_while(|answer| !matches!(answer, Answer::Error(why) if why.starts_with("OOM"))).count()
     };
     let mut pages = select(front(cluster), "1").expect("it serves");
+    assert!((25..35).contains(&confirmed(&mut pages)), "nothing is evicted until somebody asks");
+    super::make_async(cluster);
     assert_eq!(confirmed(&mut pages), 50);
     assert!(length(pages.ask(&["DBSIZE"])) < 35);
     let mut sessions = connect(front(cluster)).expect("it serves");

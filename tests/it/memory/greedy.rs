@@ -18,6 +18,7 @@ fn survives(mebibytes: u32, seconds: u64) {
     let _alone = Turn::take(Company::Alone);
     let cluster = Cluster::new("greedy");
     up_within(&cluster, mebibytes << 10).ok();
+    cluster.shell("plait cache CONFIG SET repl-ack 1:async maxmemory-async-policy allkeys-lru").ok();
 
     let seed = std::env::var("PLAIT_FIRST_SEED").unwrap_or_else(|_| "1".to_owned());
     let variables = cluster.plait(&["env", "--json"]).ok().json()["variables"].take();

@@ -36,9 +36,14 @@ fn count(cluster: &Cluster, db: &str) -> u64 {
     client.ask(&["DBSIZE"]).unwrap().number().unwrap() as u64
 }
 
-/// Sets so many values of 1 MiB under new keys. Returns the first refusal.
+/// Sets so many values of 1 MiB under new keys. Returns the first refusal. Database 1 is `async`, and evicts.
 fn set_values(cluster: &Cluster, db: &str, count: u32) -> Option<String> {
     let (mut client, value) = (crate::cache::connect(cluster.base + 7).unwrap(), "v".repeat(1 << 20));
+    if db == "1" {
+        client
+            .ask(&["CONFIG", "SET", "repl-ack", "1:async", "maxmemory-async-policy", "allkeys-lru"])
+            .unwrap();
+    }
     client.ask(&["SELECT", db]).unwrap();
     (0..count).find_map(|key| match client.ask(&["SET", &key.to_string(), &value]).unwrap() {
         Answer::Error(why) => Some(why),

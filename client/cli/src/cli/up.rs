@@ -11,7 +11,7 @@ pub struct UpArgs {
     /// Settings as `KEY=VALUE`.
     pub set: Vec<String>,
     pub unset: Vec<String>,
-    /// Settings that the cluster does not keep. No option gives them.
+    /// Settings that the cluster does not keep.
     pub once: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ struct Typed {
     /// Stay until Ctrl-C or SIGTERM, and then stop the cluster
     #[arg(long, env = "PLAIT_FOREGROUND", conflicts_with = "owner", value_parser = clap::builder::FalseyValueParser::new())]
     foreground: bool,
-    /// Also serve other hosts at this IPv4 address, or at all with 0.0.0.0; needs a password in PLAIT_PASSWORD [env: PLAIT_LISTEN_ADDRESS]
+    /// Until the next stop, also serve other hosts at this IPv4 address, or at all with 0.0.0.0; needs a password in PLAIT_PASSWORD [env: PLAIT_LISTEN_ADDRESS]
     #[arg(long, value_name = "IP", alias = "listen")]
     listen_address: Option<String>,
     /// Name by which those hosts reach this one [default: the listen address, or the host's name] [env: PLAIT_ADVERTISE_HOST]
@@ -101,12 +101,14 @@ impl FromArgMatches for UpArgs {
         set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
         set.extend(owner.map(|pid| format!("owner={pid}")));
         set.extend(foreground.then(|| "foreground=".to_owned()));
-        set.extend(listen_address.map(|address| format!("listen_address={address}")));
-        set.extend(advertise_host.map(|host| format!("advertise_host={host}")));
         set.extend(init_dir.map(|dir| format!("init_dir={dir}")));
         set.extend(init_ids.map(|ids| format!("init_ids={ids}")));
         set.extend(real.settings());
-        Ok(UpArgs { port_base, timing_scale, set, unset, once: Vec::new() })
+
+        // A later plain `plait up` must not open the cluster to other hosts by surprise.
+        let mut once = Vec::from_iter(listen_address.map(|address| format!("listen_address={address}")));
+        once.extend(advertise_host.map(|host| format!("advertise_host={host}")));
+        Ok(UpArgs { port_base, timing_scale, set, unset, once })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

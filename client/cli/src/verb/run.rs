@@ -67,7 +67,12 @@ pub(super) fn command(ctx: &Context, words: &[OsString], port_base: u16) -> Res<
 async fn serve(cli: &Ctx, ctx: &Context, args: RunArgs, users_umask: Mode) -> Res<io::Result<ExitStatus>> {
     let ignored = Ignored::now();
     let set = [args.set, args.real.settings()].concat();
-    let options = up::Options { port_base: Some(ANY_BASE), timing_scale: args.timing_scale, set, ..up::Options::default() };
+    let options = up::Options {
+        port_base: Some(ANY_BASE),
+        timing_scale: args.timing_scale,
+        set,
+        ..up::Options::default()
+    };
 
     let mut seed = Seed { dir: args.init_dir, ..Seed::default() };
     seed.birth.has_consecutive_ids = args.init_ids.as_deref() == Some("consecutive");

@@ -3,8 +3,6 @@
 //! All files of a cluster are in its own directory, including the supervisor's socket. So removing that directory
 //! removes the whole cluster.
 
-mod contents;
-
 use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use std::fs::{DirBuilder, File, Permissions, TryLockError};
@@ -262,7 +260,7 @@ pub fn make_dir(path: &Path) -> Res<()> {
 
 /// Recursively removes other users' permissions from a directory, skipping `except`. Symbolic links are not
 /// followed. Files that disappear in the meantime are ignored.
-fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
+pub(crate) fn close_except(path: &Path, except: &[&Path]) -> Res<()> {
     if except.contains(&path) {
         return Ok(());
     }

@@ -9,6 +9,7 @@ pub mod backups;
 pub mod clients;
 pub mod cluster;
 pub mod context;
+mod directory;
 pub mod distribution;
 pub mod events;
 pub mod exposure;

@@ -149,10 +149,10 @@ impl Runner {
     }
 
     pub(crate) async fn set_up(&self, sitting: &mut Sitting) -> Res<()> {
-        for step in sitting.lab.plan.setup.clone() {
-            let ran = self.run(sitting, step.get_ref(), UNTIL_MAX).await?;
+        for step in sitting.lab.clone().setup() {
+            let ran = self.run(sitting, step, UNTIL_MAX).await?;
             if !ran.as_expected {
-                return Err(unexpected("a step of the setup", step.get_ref(), &ran));
+                return Err(unexpected("a step of the setup", step, &ran));
             }
         }
         Ok(())
@@ -185,11 +185,18 @@ impl Runner {
             sitting.answer(&ran.output)?;
         }
         if let Some(child) = ending {
+            let mut steps = sitting.lab.plan.steps.iter().map(|it| it.get_ref());
+            let begun = if step.finish { steps.find(|it| it.background).unwrap_or(step) } else { step };
+            let is_probe = begun.plait.as_ref().is_some_and(|line| line.starts_with("probe "));
+
             let Output { status, stdout, stderr } = end(child).await?;
             let text =
                 String::from_utf8_lossy(if stdout.is_empty() { &stderr } else { &stdout }).trim().to_owned();
             ran.output = text.chars().skip(text.chars().count().saturating_sub(OUTPUT_CHARS_MAX)).collect();
-            ran.as_expected = status.success() != step.fails;
+
+            // A probe that finds a guarantee broken has done its work. The lab's checks judge its figures.
+            let has_measured = is_probe && status.code() == Some(Code::Invalid as i32);
+            ran.as_expected = (status.success() || has_measured) != step.fails;
         }
         if let Some(check) = step.until.as_ref().filter(|_| ran.as_expected)
             && let Err(why) = until(sitting, check, patience).await

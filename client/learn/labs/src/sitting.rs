@@ -158,7 +158,8 @@ impl Sitting {
         let set = self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone());
         let set = set.chain(self.lab.real().map(|real| format!("real={}", real.services))).collect();
         let started =
-            up::up(&self.ctx, &up::Options { port_base: Some(base), timing_scale: None, set }, None).await?;
+            up::up(&self.ctx, &up::Options { port_base: Some(base), set, ..up::Options::default() }, None)
+                .await?;
         started.out.map_or(Ok(()), Err)?;
         // Every lab on Plait's services begins with n1 as the leader, so that its text can name the nodes.
         let deadline = Instant::now() + HANDOVERS_MAX;
@@ -190,8 +191,8 @@ impl Sitting {
         }
         let options = up::Options {
             port_base: Some(free_base(&self.ctx)?),
-            timing_scale: None,
             set: vec!["nodes=1".into()],
+            ..up::Options::default()
         };
         home::make_dir(&ctx.place.lab())?;
         up::up(&ctx, &options, None).await?.out.map_or(Ok(()), Err)

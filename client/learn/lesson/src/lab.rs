@@ -76,6 +76,15 @@ impl Lab {
         Ok(Lab { is_real, ..self })
     }
 
+    /// The steps that prepare the cluster on which this lab runs.
+    pub fn setup(&self) -> impl Iterator<Item = &Step> {
+        self.plan
+            .setup
+            .iter()
+            .map(Spanned::get_ref)
+            .filter(|step| step.real.is_none_or(|real| real == self.is_real))
+    }
+
     pub fn real(&self) -> Option<&Real> {
         self.plan.real.as_ref().map(Spanned::get_ref).filter(|_| self.is_real)
     }
@@ -167,6 +176,8 @@ pub struct Step {
     pub node: Option<Slot>,
     /// True if it acts on the lab's second cluster.
     pub integration: bool,
+    /// For a step of the setup: it runs only with `--real`, or only without.
+    pub real: Option<bool>,
     /// The name of a session that stays open between steps.
     pub session: Option<String>,
     /// Ends the command that runs in the background, as Ctrl-C does.

@@ -134,8 +134,8 @@ fn sitting(hand: &Hand) -> RefMut<'_, Sitting> {
 
 pub async fn set_up(hand: &Hand) {
     let Some(lab) = hand.look().sitting.as_ref().map(|sitting| sitting.lab.clone()) else { return };
-    for step in &lab.plan.setup {
-        let ran = run(hand, step.get_ref()).await;
+    for step in lab.setup() {
+        let ran = run(hand, step).await;
         if ran["as_expected"] != true {
             sitting(hand).trouble =
                 Some(format!("A step of the lab's setup has failed: {}", facts::text(&ran["output"])));

@@ -3,7 +3,7 @@
 use crate::MS;
 use crate::clients::{Client, PATIENCE_NS};
 use crate::loads::{Load, Tally};
-use crate::stage::Hand;
+use crate::stage::{Hand, Stage};
 use plait_base::Slot;
 use plait_load::probes::{Counter, sale, write};
 use plait_load::{Service, Workload};
@@ -77,7 +77,27 @@ pub async fn cashiers(hand: &Hand, nodes: [Slot; 2], tries: u64) -> Res<Value> {
     )
 }
 
+/// Database 1 is `async` while it counts.
 pub async fn cache(hand: &Hand, span_ns: u64) -> Res<Value> {
+    let is_async = |stage: &Stage| {
+        Slot::ALL
+            .iter()
+            .filter_map(|slot| stage.status(*slot))
+            .any(|it| it.cache.async_databases & 1 << 1 != 0)
+    };
+    if is_async(&hand.look()) {
+        return count_in_both(hand, span_ns).await;
+    }
+
+    let set_mode = async |mode: &str| {
+        Client::new(Service::Cache, None).prepare(hand, vec![format!("CONFIG SET repl-ack 1:{mode}")]).await
+    };
+    set_mode("async").await?;
+    let counted = count_in_both(hand, span_ns).await;
+    set_mode("quorum").await.and(counted)
+}
+
+async fn count_in_both(hand: &Hand, span_ns: u64) -> Res<Value> {
     let (mut loads, mut databases) = (Vec::new(), Vec::new());
     for database in [0, 1] {
         let mut client = Client::new(Service::Cache, None);

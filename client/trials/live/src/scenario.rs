@@ -56,7 +56,7 @@ async fn start_cluster(
     real: &[Service],
 ) -> Res<()> {
     let set = support::settings(&ctx.place, scenario, overrides, real)?;
-    let options = up::Options { port_base: Some(ANY_BASE), timing_scale: None, set };
+    let options = up::Options { port_base: Some(ANY_BASE), set, ..up::Options::default() };
     Box::pin(up::up(ctx, &options, None)).await?.out.map_or(Ok(()), Err)
 }
 

@@ -191,11 +191,13 @@ impl Server {
     /// [may move](Self::may_move_clients). Each gets [`Then::Drain`], and then its commands with [`End::Moved`]. The
     /// first step lets commands arrive that are on their way.
     pub fn move_clients(&mut self, cache: &mut Cache, now: Mono) -> Vec<Sent> {
-        if std::mem::replace(&mut self.role, Role::Replica) == Role::Primary {
+        self.role = Role::Replica;
+        let leaving: Vec<u64> = self.clients.values().filter(|it| it.can_move()).map(|it| it.id).collect();
+        if !leaving.is_empty() {
             // The clients of this node's own port come back to it, as those of a replica.
             self.begin_to_keep_messages(cache, now);
         }
-        let leaving: Vec<u64> = self.clients.values().filter(|it| it.can_move()).map(|it| it.id).collect();
+
         for id in leaving {
             let client = &self.clients[&id];
             let (luggage, known) = (client.luggage(cache, now), client.user.is_some());

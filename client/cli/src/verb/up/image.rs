@@ -65,8 +65,9 @@ pub async fn run(words: Vec<String>) -> Res<ExitCode> {
 
     // As in MariaDB's image, the server's options end when they are taken out of the Compose file.
     let key_of = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
-    args.once = [defaults, options.settings].concat();
-    args.once.retain(|flag| args.set.iter().all(|own| key_of(own) != key_of(flag)));
+    let mut of_image = [defaults, options.settings].concat();
+    of_image.retain(|flag| args.set.iter().all(|own| key_of(own) != key_of(flag)));
+    args.once.splice(..0, of_image);
 
     clients::forget_defaults(&ctx.place);
     seed.client_user = Some(variables.client_user());

@@ -12,17 +12,6 @@ use plait_scenario::{Action, Command, Like, Moment, Scenario, Service};
 
 /// Steps reach the files through the nodes' sockets.
 const NO_MOUNT: &str = "files.mount=false";
-/// The keys of Plait's own services that the real servers follow too.
-const SHARED_KEYS: [&str; 8] = [
-    "sql.collation",
-    "sql.database",
-    "sql.mode",
-    "sql.time_zone",
-    "sql.transaction_isolation",
-    "cache.auth",
-    "cache.memory_bytes_max",
-    "cache.password",
-];
 const OWN_NODES: &str = "run it on Plait's own nodes: --live";
 
 pub fn real_services(overrides: &[String]) -> Res<Vec<Service>> {
@@ -113,16 +102,6 @@ pub fn check_items(scenario: &Scenario, real: &[Service]) -> Res<()> {
     Err(place.locate(fail))
 }
 
-/// The service whose behaviour a key changes.
-fn service_of(key: &str) -> Option<Service> {
-    match key {
-        "galera_compat" | "read" | "limits.row_queues" => Some(Service::Sql),
-        _ if key.starts_with("sql.") => Some(Service::Sql),
-        _ if key.starts_with("cache.") => Some(Service::Cache),
-        _ => None,
-    }
-}
-
 fn split(setting: &str) -> (&str, &str) {
     let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
     (key.trim(), value.trim())
@@ -143,15 +122,14 @@ fn check_key(keys: &[Key], setting: &str, real: &[Service]) -> Res<()> {
         return Err(Fail::usage(format!("`{setting}` can't be set"), "a scenario has three nodes")
             .next("leave it out"));
     }
-    let is_shared = SHARED_KEYS.contains(&key) || key.starts_with(cluster::USERS);
-    match service_of(key) {
-        Some(service) if real.contains(&service) && !is_shared => {
+    match real::settings::ignored_by(key, real) {
+        Some(service) => {
             let what = format!("`{setting}` has no effect on {}", real::program(service));
             Err(Fail::usage(what, "it is a setting of Plait's own service")
                 .next("leave it out, and configure the real server with --my-cnf or --redis-conf")
                 .next(OWN_NODES))
         }
-        _ => Ok(()),
+        None => Ok(()),
     }
 }
 

@@ -5,7 +5,7 @@ use crate::conn::Connection;
 use crate::{ALL, Address, Ended, Load, Server, Setup, Trial, Verdict};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
-use plait_control::ops::findings;
+use plait_control::ops::{findings, modes};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::{account, cluster};
@@ -67,7 +67,9 @@ async fn run(
 async fn finish(trial: &Trial, is_broken: bool, finding: String, mut own: Value) -> Res<Ended> {
     own["mode"] = findings::mode(&account::all(&trial.ctx.place, ASK_MAX).await).into();
     let violations = Vec::from_iter(is_broken.then(|| finding.clone()));
-    trial.finish(SCHEMA, Verdict { kept: finding, violations, doubts: Vec::new() }, own)
+    let is_idle = trial.ledger.tally(ALL).yes == 0;
+    let doubts = Vec::from_iter(is_idle.then(|| "no request was acknowledged".to_owned()));
+    trial.finish(SCHEMA, Verdict { kept: finding, violations, doubts }, own)
 }
 
 /// Writes on one node, and reads on another as soon as the write is confirmed.
@@ -154,9 +156,15 @@ async fn counted(ctx: &Context, trial: &Trial, load: &Load, label: &str) -> Res<
     Ok(Counted { database: client as u64, confirmed, unknown, shown, lost: confirmed.saturating_sub(shown) })
 }
 
-/// Increments a counter in the cache's database 0 and one in database 1, for `time` or until a signal.
+/// Increments a counter in the cache's database 0 and one in database 1, for `time` or until a signal. Database 1 is
+/// `async` meanwhile, unless it has a user's keys.
 pub async fn cache(ctx: &Context, time: Duration) -> Res<(Ended, [Counted; 2])> {
     check(ctx).await?;
+    ctx.cancelled_by_signals(modes::with_async(ctx, 1, plait_load::probes::KEY, count_in_both(ctx, time)))
+        .await
+}
+
+async fn count_in_both(ctx: &Context, time: Duration) -> Res<(Ended, [Counted; 2])> {
     let on = async |database: usize, label| {
         let mut server = Server::of(ctx, Service::Cache, None)?;
         if let Address::Cache { login, .. } = &mut server.address {
@@ -166,19 +174,16 @@ pub async fn cache(ctx: &Context, time: Duration) -> Res<(Ended, [Counted; 2])> 
         load.prepare(ctx, &load.servers, load.deadline).await?;
         Ok::<Load, Fail>(Load { label, clients: database..database + 1, ..load })
     };
-    ctx.cancelled_by_signals(async {
-        // Both counters exist before either counts, so a fault that follows the first increment finds both at work.
-        let (zero, one) = (on(0, "database 0").await?, on(1, "database 1").await?);
-        let trial = Trial::begin(ctx, Setup { name: "cache", processes: 2, ..Setup::default() })?;
-        let counting = async { tokio::join!(zero.run(&trial, &|_| {}), one.run(&trial, &|_| {})) };
-        trial.run_for("counting in the cache's databases 0 and 1".to_owned(), time, counting).await;
-        let ctx = &ctx.after_cancellation();
-        let both =
-            [counted(ctx, &trial, &zero, zero.label).await?, counted(ctx, &trial, &one, one.label).await?];
-        let [lost_0, lost_1] = [both[0].lost, both[1].lost];
-        let finding =
-            format!("database 0 has lost {lost_0} acknowledged increments, and database 1 has lost {lost_1}");
-        Ok((finish(&trial, lost_0 + lost_1 > 0, finding, json!({ "databases": both })).await?, both))
-    })
-    .await
+
+    // Both counters exist before either counts, so a fault that follows the first increment finds both at work.
+    let (zero, one) = (on(0, "database 0").await?, on(1, "database 1").await?);
+    let trial = Trial::begin(ctx, Setup { name: "cache", processes: 2, ..Setup::default() })?;
+    let counting = async { tokio::join!(zero.run(&trial, &|_| {}), one.run(&trial, &|_| {})) };
+    trial.run_for("counting in the cache's databases 0 and 1".to_owned(), time, counting).await;
+    let ctx = &ctx.after_cancellation();
+    let both = [counted(ctx, &trial, &zero, zero.label).await?, counted(ctx, &trial, &one, one.label).await?];
+    let [lost_0, lost_1] = [both[0].lost, both[1].lost];
+    let finding =
+        format!("database 0 has lost {lost_0} acknowledged increments, and database 1 has lost {lost_1}");
+    Ok((finish(&trial, lost_0 + lost_1 > 0, finding, json!({ "databases": both })).await?, both))
 }

@@ -2,7 +2,7 @@
 //!
 //! Invariant: a setting that is refused is not stored. A stored one stays until the user changes it or takes it back.
 
-use super::Options;
+use super::{Options, UNSEEN};
 use crate::cluster::{self, Cluster, Origin, Setting, effects};
 use crate::context::Context;
 use crate::exposure::{self, Exposure, LISTEN_ADDRESS};
@@ -133,7 +133,6 @@ impl Changes<'_> {
         let lasting = cluster::settings(cluster, &keys, &self.set, &variable)?;
         cluster.keep_nodes(place, &lasting)?;
         self.choice.apply(ctx, cluster, &lasting)?;
-        self.keys().try_for_each(|key| effects::check(key, &keys, &lasting, &cluster.real()))?;
 
         let mut once = self.options.once.clone();
         let consecutive_ids = init::take_flag(place, &mut once);
@@ -150,7 +149,13 @@ impl Changes<'_> {
             }
         }
 
-        let mut settings = cluster::settings(cluster, &keys, &[&self.set[..], &once].concat(), &variable)?;
+        // A hidden start comes before the real one, in which the settings have their effect.
+        let mut flags = [&self.set[..], &once].concat();
+        let mut settings = cluster::settings(cluster, &keys, &flags, &variable)?;
+        flags.retain(|flag| !UNSEEN.contains(&flag.as_str()));
+        let wanted = cluster::settings(cluster, &keys, &flags, &variable)?;
+        self.keys().try_for_each(|key| effects::check(key, &keys, &wanted, &cluster.real()))?;
+
         settings.extend(consecutive_ids);
         if is_running {
             exposure::keep(&Exposure::of(place), &mut settings)?;

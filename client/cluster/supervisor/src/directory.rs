@@ -2,8 +2,8 @@
 //!
 //! Invariant: Plait takes no directory that has a user's files. In its own, it changes and deletes only the names of [`OWN`].
 
-use super::{Place, close_except, make_dir, remove, remove_tree, write};
 use crate::fail::{Code, Fail, Res};
+use crate::home::{Place, close_except, make_dir, remove, remove_tree, write};
 use crate::slot::Slot;
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
