@@ -13,6 +13,11 @@ pub const PUBLIC_PASSWORD: &str = "plait";
 /// The address from which a proxy connects for another user.
 const FOR_OTHER_USER: Ipv4Addr = Ipv4Addr::new(127, 0, 255, 1);
 
+/// True if a user of the configuration who has this password is open to everybody.
+pub fn is_no_secret(password: &str) -> bool {
+    password == PUBLIC_PASSWORD || password.is_empty()
+}
+
 /// True if an accepted connection comes from a user of this machine who is neither the cluster's owner nor root.
 ///
 /// A connection to an address for other hosts is nobody's. Only a cluster with chosen passwords listens there.
@@ -36,7 +41,7 @@ pub async fn connect(server: SocketAddr, is_for_other_user: bool) -> io::Result<
 /// Tells another user why the public password is refused. `setting` is the key that replaces it.
 pub fn refusal(setting: &str) -> String {
     format!(
-        "the password '{PUBLIC_PASSWORD}' is public, so only the cluster's owner may use it. \
+        "only the cluster's owner may log in with the public password '{PUBLIC_PASSWORD}', or with none. \
          To let other users in, the owner runs: plait up --set {setting}=SECRET"
     )
 }

@@ -18,6 +18,7 @@ fn a_users_file_in_the_way_stays_and_an_earlier_output_is_replaced() {
         ("chaos hunt --seeds 27..28 --bug ClockReadBefore --save out", "out/000027.json", [1, 1]),
         ("chaos report h.jsonl --workload counter", "h.html", [7, 0]),
         ("chaos report --seed 1", "report.html", [7, 0]),
+        ("test s.plait --junit out.xml", "out.xml", [7, 1]),
         ("manual-pages out", "out/plait-up.1", [7, 0]),
     ];
 

@@ -150,6 +150,14 @@ fn the_public_password_is_for_the_owner_and_any_other_for_everybody() {
     cluster.plait(&["up", "--set", "sql.users.plait=S3cret", "--set", "cache.password=S3cret"]).ok();
     cluster.note();
     as_nobody(|| all_get_in("S3cret"));
+
+    cluster.plait(&["up", "--set", "sql.users.plait="]).ok();
+    cluster.note();
+    sql(sql_port, "plait", "").unwrap();
+    as_nobody(|| {
+        is_refused(sql(sql_port, "plait", ""), "sql.users.plait");
+        is_refused(grpc(grpc_ports[0], ""), "sql.users.plait");
+    });
     cluster.down();
 }
 

@@ -17,8 +17,8 @@ use plait_client::faults::{
     signed_span as _, signed_text as _, span as _, ways as _,
 };
 use plait_client::home::{
-    FileSystem as _, Lock as _, Place as _, file_system as _, home as _, make_dir as _,
-    names as _, replace as _, write as _,
+    FileSystem as _, Lock as _, Place as _, file_system as _, home as _, make_dir as _, names as _,
+    replace as _, write as _,
 };
 use plait_client::http::{Answer as _, get as _};
 use plait_client::mysql::{Connection as _, Failure as _, ping as _};

@@ -81,6 +81,10 @@ fn a_refused_setting_changes_nothing() {
         ("--set limits.store.id_block=5", 6, "fixed when a cluster is made"),
         ("--set proxy.sql_port=3306", 6, "while the cluster runs"),
         ("--set cache.memory_bytes_max=64MiB", 6, "CONFIG SET maxmemory overrides"),
+        ("--set cache.password=", 2, "cache.auth=off"),
+        ("--set port_base=20000", 2, "--port-base"),
+        ("--set files.directory=$PWD/t/cluster.toml/a", 5, "is a file"),
+        ("--set sql.tls_cert=$PWD/t/keys/a --set sql.tls_key=$PWD/t/keys/b", 2, "a wipe removes"),
         ("--unset limits.leese", 2, "limits.lease"),
         ("--unset nodes", 2, "can't be taken back"),
     ] {
@@ -90,6 +94,13 @@ fn a_refused_setting_changes_nothing() {
     }
     assert!(processes.iter().all(|process| process.alive()));
     cluster.down();
+
+    // These fail only once the start is under way.
+    let other = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    for (port, code) in [(cluster.sql_port(1), 2), (other.local_addr().expect("its port").port(), 5)] {
+        cluster.shell(&format!("plait up --unset sql.collation --set proxy.sql_port={port}")).refused(code);
+        assert_eq!(stored(&cluster), before, "port {port}");
+    }
 }
 
 fn keys() -> Vec<Value> {

@@ -96,6 +96,11 @@ pub(crate) fn check_key(keys: &[Key], key: &str, place: &str) -> Res<()> {
         return Ok(());
     }
 
+    if OWN_KEYS.contains(&key) {
+        return Err(Fail::usage(format!("`{key}` can't be set"), "`plait` keeps it by itself")
+            .next("leave it out; for other ports: plait up --port-base PORT"));
+    }
+
     let why = if is_derived(key) {
         "it belongs to one node and follows from the rest".to_owned()
     } else {

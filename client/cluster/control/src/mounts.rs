@@ -41,6 +41,9 @@ pub fn check_free(place: &Place, slots: &[Slot], settings: &[Setting]) -> Res<()
         return Ok(());
     }
 
+    if let Some(file) = next.ancestors().find(|path| path.is_file()) {
+        return Err(cannot_mount(&next, format!("{} is a file", file.display())));
+    }
     for point in slots.iter().map(|slot| next.join(slot.to_string())) {
         let has_files = plait_mount::clear(&point).and_then(|_| plait_mount::has_files(&point));
         if has_files.map_err(|error| cannot_mount(&next, error))? {

@@ -142,7 +142,7 @@ impl Keeper {
         }
 
         let (user, _) =
-            self.settings.users().into_iter().find(|(_, password)| password == PUBLIC_PASSWORD)?;
+            self.settings.users().into_iter().find(|(_, password)| other_users::is_no_secret(password))?;
         Some(mysql_refusal(1045, &other_users::refusal(&format!("{USERS}{user:.32}"))))
     }
 

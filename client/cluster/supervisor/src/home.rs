@@ -346,6 +346,10 @@ pub fn replace(path: &Path, text: &str) -> Res<()> {
     let fail = |e: std::io::Error| Fail::file("write", path, &e);
     let next = path.with_extension("next");
     write(&next, text)?;
+    // Root may run a command on a user's cluster, whose owner must still be able to read the file.
+    if let Ok(old) = path.metadata() {
+        let _only_root_may = std::os::unix::fs::chown(&next, Some(old.uid()), Some(old.gid()));
+    }
     std::fs::rename(&next, path).map_err(fail)?;
     let dir = path.parent().expect("a file is in a directory");
     File::open(dir).and_then(|dir| dir.sync_all()).map_err(fail)

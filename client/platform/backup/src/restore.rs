@@ -11,6 +11,7 @@ use crate::replace::Replace;
 use crate::repository::{Backup, Repository};
 use crate::{code, services};
 use plait_control::backups::Record;
+use plait_control::cluster::effects::TLS_FILES;
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
@@ -104,10 +105,17 @@ fn described(ctx: &Context, contents: &Path, real: &[Service]) -> Res<Cluster> {
     let mut cluster =
         Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)?;
     services::choose(ctx, &mut cluster, real)?;
+
+    // A user's own certificate is not in the backup, and the nodes don't start without it.
+    let mut files = TLS_FILES.iter().filter_map(|key| cluster.rest.get(*key)?.as_str());
+    if let Some(lost) = files.find(|file| !file.is_empty() && !Path::new(file).exists()) {
+        ctx.note(&format!("{lost} does not exist, so the cluster gets a certificate of its own for SQL"));
+        TLS_FILES.into_iter().for_each(|key| cluster.forget(key));
+    }
     Ok(with_database(cluster, contents))
 }
 
-/// Gives a cluster the home database of the backup. The backup's `cluster.toml` lacks a name that was given with `--set`.
+/// Gives a cluster the home database of the backup. The backup's `cluster.toml` lacks a name that a variable has given.
 fn with_database(mut cluster: Cluster, contents: &Path) -> Cluster {
     let manifest = std::fs::read_to_string(contents.join("backup.json")).unwrap_or_default();
     let manifest = serde_json::from_str::<Value>(&manifest).unwrap_or_default();

@@ -14,6 +14,7 @@ use plait_control::fail::{Code, Fail, Res};
 use plait_explore::{WrittenRun, run_as_written};
 use plait_play::scenario::Simulator;
 use plait_scenario::{Forbidden, Like, OnMismatch, Scenario};
+use plait_trial::outputs;
 use plait_world::zoo::{self, Bug};
 use results::{FileResult, Results};
 use std::path::Path;
@@ -111,11 +112,14 @@ fn test_all(args: &Args, results: &mut Results) -> Res<()> {
 
 pub fn test(args: &Args, json: bool) -> ExitCode {
     let mut results = Results::new(json);
-    let ran = test_all(args, &mut results);
-    let written =
-        args.junit.iter().try_for_each(|file| results.write_junit(Path::new(file), ran.as_ref().err()));
+    let junit = args.junit.as_deref().map(Path::new);
+    let ran = junit.map_or(Ok(()), |file| outputs::begin_junit(file, "test")).and_then(|()| {
+        let ran = test_all(args, &mut results);
+        let written = junit.map_or(Ok(()), |file| results.write_junit(file, ran.as_ref().err()));
+        ran.and(written)
+    });
 
-    let Err(fail) = ran.and(written) else { return results.conclude() };
+    let Err(fail) = ran else { return results.conclude() };
     if json {
         println!("{}", fail.json());
     } else {

@@ -319,6 +319,8 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut
 }
 
 pub async fn sweep(ctx: &Context, options: &Options) -> Res<Swept> {
+    options.junit.iter().try_for_each(|file| plait_trial::outputs::begin_junit(file, "sweep"))?;
+
     let began = Instant::now();
     let mut result = None;
     let ended = operation::run(ctx, Title::single(SWEEP), check(ctx, options), async |run, subject| {

@@ -3,11 +3,13 @@
 //! Invariant: such a file replaces only an earlier output of the same kind, which is recognised by its content.
 //! A file that the user has named as the output is replaced without these checks.
 
+use crate::junit::{self, Problem, Test};
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home;
 use std::fs;
 use std::io::Read;
 use std::path::Path;
+use std::time::Duration;
 
 /// Each kind of output shows what it is within so many bytes.
 const HEAD_BYTES: u64 = 1 << 20;
@@ -44,6 +46,20 @@ pub fn write(path: &Path, text: &str, is_own: impl Fn(&str) -> bool, option: &st
     need_free(path, is_own, option)?;
     let made = path.parent().map_or(Ok(()), fs::create_dir_all);
     made.and_then(|()| fs::write(path, text)).map_err(|why| Fail::file("write", path, &why))
+}
+
+/// Takes the file that a user has named for the JUnit of `plait VERB`, and marks the run as one that has not ended.
+///
+/// So an interrupted run leaves no earlier pass. A file that is no JUnit is refused, because `--junit *.plait` names a scenario.
+pub fn begin_junit(path: &Path, verb: &str) -> Res<()> {
+    let Some(old) = fs::canonicalize(path).ok().filter(|file| file.is_file()) else { return Ok(()) };
+    need_free(&old, |text| text.trim().is_empty() || text.contains("<testsuite"), "--junit")?;
+
+    let message = "the run has not ended".to_owned();
+    let problem = Problem { tag: "error", kind: "unknown", text: message.clone(), message };
+    let test = Test { name: format!("plait {verb}"), took: Duration::ZERO, problem: Some(problem) };
+    fs::write(path, junit::suite(verb, &[test], Duration::ZERO))
+        .map_err(|why| Fail::file("write", path, &why))
 }
 
 fn is_verdict(text: &str) -> bool {

@@ -6,7 +6,7 @@
 use super::accept::Place;
 use super::brake::Brake;
 use plait_proto::login;
-use plait_proto::other_users::{self, PUBLIC_PASSWORD};
+use plait_proto::other_users;
 use plait_wire::mysql::{Stored, auth};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ impl Users {
             self.brake.wrong();
             return Err(Status::unauthenticated(format!("access denied for user '{user}'")));
         }
-        if place.is_other_user && password == PUBLIC_PASSWORD {
+        if place.is_other_user && other_users::is_no_secret(&password) {
             let why = other_users::refusal(&format!("sql.users.{user}"));
             return Err(Status::unauthenticated(format!("access denied for user '{user}': {why}")));
         }

@@ -5,7 +5,11 @@
 use super::{Cluster, Key, Setting, plain};
 use crate::exposure::{ADVERTISE_HOST, CACHE_PASSWORD, LISTEN_ADDRESS};
 use crate::fail::{Fail, Res};
+use crate::home::Place;
+use crate::ports::{BLOCK, Block};
 use crate::real::{self, Service};
+use plait_proto::doors::{CACHE_FRONT, SQL_FRONT};
+use std::path::Path;
 
 /// Keys that count only while another key has, or lacks, a value: the key, the other key, and the value that takes its effect.
 const DEPENDENT: [(&str, &str, &str); 10] = [
@@ -24,8 +28,11 @@ const DEPENDENT: [(&str, &str, &str); 10] = [
 /// `false` is how [`value_of`] spells `off`.
 const LOG_LEVELS: [&str; 7] = ["off", "false", "error", "warn", "info", "debug", "trace"];
 
+/// The keys that name a user's own certificate for SQL.
+pub const TLS_FILES: [&str; 2] = ["sql.tls_cert", "sql.tls_key"];
+
 /// The store's rules are in its checkpoints, and a replay of the log must follow the same ones.
-const FIXED_AT_BIRTH: &str = "limits.store.";
+pub(crate) const FIXED_AT_BIRTH: &str = "limits.store.";
 
 /// The value that a key has with these settings, with one spelling for each truth value.
 fn value_of(key: &str, keys: &[Key], settings: &[Setting]) -> String {
@@ -34,10 +41,17 @@ fn value_of(key: &str, keys: &[Key], settings: &[Setting]) -> String {
     crate::ops::config::canonical(&set.or_else(default).unwrap_or_default())
 }
 
-/// Checks the values that a node passes over, or looks at only when it runs. `value_of` gives the value of any key.
-fn check_use(key: &str, value_of: &dyn Fn(&str) -> String) -> Res<()> {
-    let value = value_of(key);
+/// Checks the values that a node passes over, or takes for something else.
+fn check_use(key: &str, value: &str) -> Res<()> {
     let refuse = |why: &str| Fail::usage(format!("`{key}` can't be `{value}`"), why);
+
+    if key == CACHE_PASSWORD && value.is_empty() {
+        return Err(Fail::usage(
+            format!("`{key}` can't be empty"),
+            "every user of this machine would get in",
+        )
+        .next("give a password; if you mean to have none: --set cache.auth=off"));
+    }
 
     if key == "log" {
         let is_level = |word: &str| LOG_LEVELS.iter().any(|level| level.eq_ignore_ascii_case(word));
@@ -47,14 +61,6 @@ fn check_use(key: &str, value_of: &dyn Fn(&str) -> String) -> Res<()> {
             let why = "the levels are off, error, warn, info, debug and trace";
             return Err(refuse(why).next("for example: --set log=info,plait_host=debug"));
         }
-    }
-
-    if key.starts_with("sql.tls_") {
-        if !value.is_empty() && !value.starts_with('/') {
-            return Err(refuse("the nodes run in another directory").next("write the whole path"));
-        }
-        plait_proto::tls::acceptor(&value_of("sql.tls_cert"), &value_of("sql.tls_key"))
-            .map_err(|why| refuse(&why).next("set both `sql.tls_cert` and `sql.tls_key`"))?;
     }
     Ok(())
 }
@@ -76,7 +82,7 @@ pub fn check(key: &str, keys: &[Key], settings: &[Setting], real: &[Service]) ->
         return if is_off_already { Ok(()) } else { Err(fail) };
     }
 
-    check_use(key, &|key| value_of(key, keys, settings))?;
+    check_use(key, &value)?;
 
     // Galera's rules include local reads.
     let is_in_force = asks_for_nothing || key == "read" && value == "local";
@@ -110,6 +116,49 @@ pub fn check_fixed(old: &Cluster, new: &Cluster, keys: &[Key], is_running: bool)
             )
             .next("stop it with `plait down`, and run this command again"));
         }
+    }
+    Ok(())
+}
+
+/// Fails unless the nodes can use the user's own certificate for SQL, now and after a restore.
+pub fn check_certificate(place: &Place, settings: &[Setting]) -> Res<()> {
+    let refuse = |why: &str| Fail::usage("`sql.tls_cert` and `sql.tls_key` can't be used", why);
+    let [cert, key] = TLS_FILES.map(|key| {
+        settings
+            .iter()
+            .find(|setting| setting.key == key)
+            .map(|setting| plain(&setting.value))
+            .unwrap_or_default()
+    });
+
+    for path in [&cert, &key].into_iter().filter(|path| !path.is_empty()).map(Path::new) {
+        if path.is_relative() {
+            return Err(refuse("the nodes run in another directory").next("write the whole paths"));
+        }
+        if path.starts_with(place.keys()) {
+            let why = format!("{} is among the cluster's own keys, which a wipe removes", path.display());
+            return Err(refuse(&why).next("keep your files in a directory of your own"));
+        }
+    }
+    plait_proto::tls::acceptor(&cert, &key).map(drop).map_err(|why| refuse(&why).next("set both keys"))
+}
+
+/// Fails if a further port of a proxy is one that the cluster has for something else.
+pub fn check_ports(block: Block, settings: &[Setting]) -> Res<()> {
+    let mut taken = Vec::new();
+    for (key, door) in [("proxy.sql_port", &SQL_FRONT), ("proxy.cache_port", &CACHE_FRONT)] {
+        let set = settings.iter().find(|setting| setting.key == key);
+        let port = set.and_then(|setting| plain(&setting.value).parse::<u16>().ok());
+        let Some(port) = port.filter(|port| ![0, block.front(door)].contains(port)) else { continue };
+
+        if (block.base()..block.base() + BLOCK).contains(&port) || taken.contains(&port) {
+            let why = format!(
+                "the cluster needs it for something else, as it does all {BLOCK} ports from {}",
+                block.base()
+            );
+            return Err(Fail::usage(format!("`{key}` can't be {port}"), why).next("choose another port"));
+        }
+        taken.push(port);
     }
     Ok(())
 }

@@ -26,6 +26,7 @@ use crate::supervise::start;
 use crate::supervise::talk::{self, Ask, NodeState, View};
 use crate::text;
 use settings::{Changes, variable};
+use std::collections::BTreeMap;
 use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -84,8 +85,6 @@ pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
     crate::attached::refuse(&ctx.place, "`plait up`")?;
     let (began, ctx) = (Instant::now(), &ctx.after_cancellation());
     let (mut mine, existed) = (Mine::default(), ctx.place.dir().exists());
-    let stored = || Cluster::load(&ctx.place).map(|cluster| cluster.rest).unwrap_or_default();
-    let before = stored();
     let work = async {
         let mut fail = match ctx.unless_cancelled(bring_up(ctx, args, from, &mut mine)).await {
             Ok(up) => return Ok(Up { took: began.elapsed(), ..up }),
@@ -102,13 +101,17 @@ pub async fn up(ctx: &Context, args: &Options, from: Option<Slot>) -> Res<Up> {
             }
         }
         // A new setting may be the cause, and the next start would have it too.
-        let after = stored();
-        let changes = Changes::of(args).ok().filter(|_| fail.code != Code::Interrupted);
-        for key in changes.iter().flat_map(Changes::keys).filter(|key| after.get(*key) != before.get(*key)) {
-            fail = fail.next(format!(
-                "`{key}` is stored; to take it back: {}",
-                ctx.command(&format!("up --unset {key}"))
-            ));
+        if let (Ok(changes), Some(before)) = (Changes::of(args), &mine.settings_before) {
+            if !mine.found_running {
+                let _may_not_be_saved = changes.roll_back(&ctx.place, before);
+            }
+            let after =
+                Cluster::load(&ctx.place).map(|cluster| cluster.rest).unwrap_or_else(|_| before.clone());
+            for key in changes.keys().filter(|key| mine.found_running && after.get(*key) != before.get(*key))
+            {
+                let unset = ctx.command(&format!("up --unset {key}"));
+                fail = fail.next(format!("`{key}` is stored; to take it back: {unset}"));
+            }
         }
         if !existed && !ctx.place.exists() {
             // The directory has only files of this failed attempt.
@@ -136,6 +139,10 @@ fn interrupted() -> Fail {
 #[derive(Default)]
 struct Mine {
     started: bool,
+    /// True if the cluster ran already.
+    found_running: bool,
+    /// The stored settings before this command has changed them.
+    settings_before: Option<BTreeMap<String, toml::Value>>,
     /// The supervisor's process. Its standard input is a pipe from this command; the supervisor exits when the
     /// pipe closes.
     supervisor: Option<Child>,
@@ -226,6 +233,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         return Err(in_use(place));
     }
     let running = view.filter(|view| view.cluster == cluster.id && view.kept);
+    (mine.found_running, mine.settings_before) = (running.is_some(), Some(cluster.rest.clone()));
     let settings = changes.apply(ctx, &mut cluster, running.is_some())?;
     cluster.conflicts().iter().for_each(|conflict| ctx.note(conflict));
     let scale = scale(&settings);
@@ -255,6 +263,9 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
         return Err(copies::mend_refusal(ctx, fail).await);
     }
     let mut _reservation = choose_block(ctx, args, &mut cluster, fresh)?;
+    if changes.keys().any(|key| key.starts_with("proxy.")) {
+        cluster::effects::check_ports(cluster.block(), &settings)?;
+    }
     keys::make(place)?;
     changes.choice.keep_files(place)?;
     loop {

@@ -17,6 +17,11 @@ struct Account {
 }
 
 impl Account {
+    /// A user of the configuration has all privileges, so an empty password counts as the public one.
+    fn has_no_secret(&self) -> bool {
+        auth::is(PUBLIC_PASSWORD, &self.password) || self.host.is_none() && self.password.is_none()
+    }
+
     /// Reads the answer to [`store::Request::Account`].
     fn of(reply: &store::Reply) -> Option<Account> {
         let Some(StepResult::Rows(found)) = reply.results.first() else { return None };
@@ -58,7 +63,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.conn.deny(&login, &host, &mut self.out);
                 return Ok(());
             }
-            Ok(Some(account)) if self.is_other_user && auth::is(PUBLIC_PASSWORD, &account.password) => {
+            Ok(Some(account)) if self.is_other_user && account.has_no_secret() => {
                 let why = other_users::refusal(&format!("sql.users.{}", login.user));
                 let message = format!("Access denied for user '{}'@'{}': {why}", login.user, self.host);
                 Err(store::Error::Sql { code: 1045, state: "28000", message })

@@ -1,6 +1,6 @@
 //! Turns the options of `plait up` into the settings of a start, and into changes of `cluster.toml`.
 //!
-//! Invariant: a setting that is refused is not stored. A stored one stays until the user changes it or takes it back.
+//! Invariant: a setting that is refused, or with which a stopped cluster fails to start, is not stored. A stored one stays until the user changes it or takes it back.
 
 use super::{Options, UNSEEN};
 use crate::cluster::{self, Cluster, Origin, Setting, effects};
@@ -15,6 +15,7 @@ use crate::service::resp;
 use crate::slot::Slot;
 use plait_library::resp::Answer;
 use plait_proto::doors::CACHE_FRONT;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const CACHE_BOUND: &str = "cache.memory_bytes_max";
@@ -112,6 +113,26 @@ impl Changes<'_> {
         Ok(())
     }
 
+    /// Gives the keys that this start has changed the values that they had `before`, after the start has failed.
+    pub fn roll_back(&self, place: &Place, before: &BTreeMap<String, toml::Value>) -> Res<()> {
+        let mut cluster = Cluster::load(place)?;
+        let stored = cluster.rest.clone();
+
+        // The nodes may have begun their log with a setting that is fixed.
+        let keys = self.keys().chain(self.options.unset.iter().map(String::as_str));
+        for key in
+            keys.filter(|key| !key.starts_with(effects::FIXED_AT_BIRTH) || !place.node(Slot::ALL[0]).exists())
+        {
+            match before.get(key) {
+                Some(value) => {
+                    cluster.keep(&[Setting { key: key.into(), value: value.clone(), origin: Origin::File }])
+                }
+                None => cluster.forget(key),
+            }
+        }
+        if cluster.rest == stored { Ok(()) } else { cluster.save(place) }
+    }
+
     /// Changes the cluster, and returns the settings for this start. The caller saves the cluster.
     /// A cluster that runs keeps its addresses and its password.
     pub fn apply(&self, ctx: &Context, cluster: &mut Cluster, is_running: bool) -> Res<Vec<Setting>> {
@@ -159,6 +180,9 @@ impl Changes<'_> {
         settings.extend(consecutive_ids);
         if is_running {
             exposure::keep(&Exposure::of(place), &mut settings)?;
+        }
+        if self.keys().any(|key| key.starts_with("sql.tls_")) {
+            effects::check_certificate(place, &settings)?;
         }
         crate::mounts::check_free(place, cluster.slots(), &settings)?;
         if self.are_asked() {
