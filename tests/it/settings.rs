@@ -67,7 +67,7 @@ fn a_refused_setting_changes_nothing() {
         ("--set limits.lease=5m", 2, "at most 20s"),
         ("--set limits.tick=1m", 2, "an election"),
         ("--set limits.heartbeat_ticks=10", 2, "no leader stays"),
-        ("--set limits.sessions_max=0", 2, "at least 1"),
+        ("--set limits.sessions_max=0", 2, "at least 4"),
         ("--set host.sql_packet_bytes_max=10", 2, "at least 1KiB"),
         ("--timing-scale 0", 2, "at least 1"),
         ("--set sql.time_zone=Mars", 2, "a time zone"),
