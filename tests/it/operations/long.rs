@@ -72,15 +72,20 @@ fn each_step_of_a_backup_and_of_a_restore_fails_and_is_killed() {
         "pin store"
     );
 
-    // Only this command sees the small disk.
+    // Only this command sees the clusters on a small disk.
     if need::met(
         "unshare",
         run(Command::new("unshare").args(["-rm", "true"]), WAIT_MAX).code == Some(0),
         "is not allowed",
     ) {
-        let script = r#"cp -a "$1" copied; mount -t tmpfs -o size=200m none "$1" && cp -a copied/. "$1"; exec "$0" backup restore latest --replace --name t"#;
+        // The current directory stays the one that the new disk covers.
+        let script = r#"set -e; mount -t tmpfs -o size=200m none "$PLAIT_HOME"
+            for it in t .backups .operations; do
+                mkdir "$PLAIT_HOME/$it"; mount --no-canonicalize --rbind "$it" "$PLAIT_HOME/$it"
+            done
+            exec "$0" backup restore latest --replace --name t"#;
         let (before, mut small) = (cluster.note(), Command::new("unshare"));
-        small.args(["-rm", "sh", "-c", script]).arg(cluster.command(&[]).get_program()).arg(&backups);
+        small.args(["-rm", "sh", "-c", script]).arg(cluster.command(&[]).get_program());
         let full =
             run(small.current_dir(&cluster.home).env("PLAIT_HOME", &cluster.home), WAIT_MAX).refused(5);
         assert!(full.err.contains("too little space") && before.iter().all(|it| it.alive()), "{full}");
