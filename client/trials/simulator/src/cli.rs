@@ -160,6 +160,13 @@ enum Verb {
     },
     /// Draw SQL scenarios from seeds, and check that their runs equal serial ones.
     Scenarios(crate::scenarios::Args),
+    /// Run the scenarios of the standard input, and print their answers. `tests/differential` runs this.
+    #[command(hide = true)]
+    Orders {
+        /// Plant this bug of the nodes (see `list`).
+        #[arg(long)]
+        bug: Option<String>,
+    },
     /// Run each seed in two processes, and compare all outputs of the nodes.
     Twin {
         #[arg(long, value_parser = seeds)]
@@ -257,6 +264,7 @@ pub fn main() -> ExitCode {
             }
         }),
         Verb::Scenarios(args) => crate::scenarios::scenarios(&args, json).map(|verdict| code(Ok(verdict))),
+        Verb::Orders { bug } => crate::orders::orders(bug.as_deref()),
         Verb::Zoo(args) => zoo_verb(args, json),
         Verb::Shrink(args) => shrink_verb(args, json),
         Verb::Bank { dir } => bank::bank(&dir, json).map(ExitCode::from),

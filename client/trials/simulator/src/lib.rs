@@ -21,6 +21,7 @@ mod cli;
 mod explain;
 mod hunt;
 mod live;
+mod orders;
 mod play;
 mod progress;
 mod replay;
