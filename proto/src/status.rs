@@ -55,6 +55,7 @@ pub struct NodeStatus {
     /// This and the numbers down to `lease_refusals` are counted from the start of the process.
     pub local_commits: u64,
     pub local_cert_failures: u64,
+    /// Always 0. The programs of 0.6.0 and older need this field.
     pub local_replays: u64,
     pub replicated: u64,
     pub replicated_bytes: u64,
@@ -124,9 +125,6 @@ pub struct NodeStatus {
     pub galera_compat: bool,
     /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
     pub loses_updates: bool,
-    /// True with `sql.replay`: two holders of a lock can both commit.
-    #[serde(default)]
-    pub replays: bool,
     /// The variables to which `SET GLOBAL` has given another value than the configured one.
     pub sql_globals: BTreeMap<String, String>,
     pub cache_classic: bool,

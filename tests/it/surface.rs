@@ -27,7 +27,7 @@ const RELEASES: [&str; 8] =
     ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e"];
 
 /// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
-const GONE: [&str; 4] = [
+const GONE: [&str; 6] = [
     // Access without a login.
     "library client pub fn new(nodes: &[SocketAddr]) ",
     "library admin pub async fn connect(address: SocketAddr,",
@@ -35,6 +35,9 @@ const GONE: [&str; 4] = [
     "json events: .events[].event.",
     // In every release, only a program that was built in a Git checkout has this field.
     "json simulator chaos shrink: .plan.commit",
+    // Transactions are no longer replayed.
+    "setting sql.replay",
+    "metric plait_local_replays_total ",
 ];
 
 /// Beginnings of the lines that no story makes: those that need no cluster, and those of the nodes' ports.

@@ -308,7 +308,7 @@ fn service(event: &Event) -> Option<String> {
         "added_over_newer" => {
             format!("applies the addition in write {} to a row that has changed since", fact("seqno"))
         }
-        "replayed" => format!("runs a transaction of session {} again, after a conflict", fact("session")),
+        "setting_retired" => format!("ignores the setting {}, which is gone", fact("key")),
         "lock_freed" => format!("frees the lock {:?}", fact("name")),
         "lock_given_away" => {
             format!("frees the lock {:?}, because {} is silent or dead", fact("name"), fact("slot"))

@@ -75,7 +75,6 @@ marks! {
     SnapshotResumed => "snapshot resumed after silence",
     SnapshotFailed => "snapshot given up",
     ReceiverDied => "died while receiving a snapshot",
-    Replayed => "transaction that lost at COMMIT done once more",
     LockFreed => "named lock taken back after its session",
     LockGivenAway => "named lock of a silent node given away",
     LockFreedByEpoch => "named lock taken back after its node's earlier start",

@@ -421,8 +421,6 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::HandledStatementStays => &[SERIAL, "error 9999"],
         S::UnpublishedReleaseMissed => &[SERIAL, "invariant"],
         S::PeerDownEndsSessions => &["cause"],
-        S::ReplayBlind => &["total"],
-        S::ReplaySkipsStatements => &["total", "ledger", "model"],
         S::ImportForgetsDeletes => &["state"],
         S::RefusedKeepsResult => &["outcome"],
         S::PiecesCommitAlone => &["total", "ledger", "orders", "seats"],

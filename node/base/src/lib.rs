@@ -22,6 +22,7 @@ pub mod outcome;
 pub mod outlined;
 pub mod rare;
 pub mod reach;
+pub mod retired;
 pub mod risk;
 pub mod room;
 pub mod shape;

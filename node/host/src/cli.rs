@@ -166,7 +166,13 @@ fn read_config(path: Option<&Path>, sets: &[String]) -> Result<Config, Exit> {
         path.ok_or_else(|| Exit::Usage("no configuration was given: plait-node --config node.toml".into()))?;
     let text = std::fs::read_to_string(path)
         .map_err(|error| Exit::Usage(format!("{} can't be read: {error}", path.display())))?;
-    Config::read(&text, sets).map_err(|error| Exit::Usage(format!("{}: {error}", path.display())))
+    let config =
+        Config::read(&text, sets).map_err(|error| Exit::Usage(format!("{}: {error}", path.display())))?;
+
+    for setting in &config.retired {
+        crate::lines::to_stderr(format_args!("plait-node: {}: {}", path.display(), setting.note()));
+    }
+    Ok(config)
 }
 
 fn show(text: &str) -> Exit {

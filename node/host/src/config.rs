@@ -12,6 +12,7 @@ pub use knobs::{KNOBS, Knob};
 pub use ports::PortMap;
 pub use setting::Setting;
 
+use plait_base::retired::{self, RetiredSetting};
 use plait_base::{ClusterId, Index, Slot};
 use plait_proto::doors::{self, Door};
 use plait_replica::{Limits, Reads};
@@ -49,6 +50,8 @@ pub struct Config {
     pub sql: Sql,
     /// The way in which this node serves reads.
     pub reads: Reads,
+    /// The retired settings that the file names.
+    pub retired: Vec<&'static RetiredSetting>,
     /// True if transactions on this node follow Galera's rules, and reads are local.
     pub galera_compat: bool,
     /// 1 or 3.
@@ -178,8 +181,6 @@ pub struct Sql {
     pub memory_bytes_max: Option<u64>,
     /// The value of `innodb_snapshot_isolation` with which sessions begin.
     pub snapshot_isolation: bool,
-    /// True if a transaction that has only written runs again after a conflict at its COMMIT.
-    pub replay: bool,
     /// The time zone, the SQL mode and the isolation level with which sessions begin.
     pub globals: plait_sql::Globals,
     /// True while n1 alone takes writes, and loads a new cluster's first files with the ids of a single server.
@@ -340,7 +341,6 @@ impl Default for Config {
                 collation: plait_sql::Collation::default(),
                 memory_bytes_max: None,
                 snapshot_isolation: true,
-                replay: false,
                 globals: plait_sql::Globals::default(),
                 consecutive_ids: false,
                 users: BTreeMap::from([("plait".into(), "plait".into())]),
@@ -349,6 +349,7 @@ impl Default for Config {
                 tls_key: String::new(),
             },
             reads: Reads::default(),
+            retired: Vec::new(),
             galera_compat: false,
             nodes: 3,
             listen_address: Ipv4Addr::LOCALHOST,
@@ -377,6 +378,8 @@ pub enum Error {
     Missing { key: &'static str },
     #[error("`--set {text}` has no `=`; write --set key=value")]
     NoEquals { text: String },
+    #[error("{}: {}; {}", .0.refusal(), .0.why, .0.next)]
+    Retired(&'static RetiredSetting),
 }
 
 fn hint(near: &Option<String>) -> String {
@@ -398,11 +401,19 @@ impl Config {
         let mut flat = Vec::new();
         flatten("", &table, &mut flat);
         for (key, value) in flat {
-            config.set(&key, &value, "file")?;
+            match retired::named(&key) {
+                Some(setting) => config.retired.push(setting),
+                None => config.set(&key, &value, "file")?,
+            }
         }
         for set in sets {
             let (key, value) = set.split_once('=').ok_or_else(|| Error::NoEquals { text: set.clone() })?;
-            config.set(key.trim(), value.trim(), "flag")?;
+            if let Some(setting) = retired::turned_on(set) {
+                return Err(Error::Retired(setting));
+            }
+            if retired::named(key).is_none() {
+                config.set(key.trim(), value.trim(), "flag")?;
+            }
         }
         config.complete()
     }

@@ -137,14 +137,13 @@ impl Scrape<'_> {
                 space.available,
             );
         }
-        let counters: [(&str, u64, &str); 18] = [
+        let counters: [(&str, u64, &str); 17] = [
             ("local_commits_total", c.local_commits, "write-sets of this node that were certified"),
             (
                 "local_cert_failures_total",
                 c.local_cert_failures,
                 "write-sets of this node that lost certification",
             ),
-            ("local_replays_total", c.local_replays, "times that a transaction that lost was replayed"),
             ("replicated_total", c.replicated, "write-sets proposed here"),
             ("replicated_bytes_total", c.replicated_bytes, "their bytes"),
             ("received_total", c.received, "operations applied here that other nodes proposed"),

@@ -320,7 +320,6 @@ fn open(config: &Config, disks: Disks, at: (Now, u64), budget: &Budget) -> Resul
         reads: config.reads,
         galera_compat: config.galera_compat,
         snapshot_isolation: config.sql.snapshot_isolation,
-        replay: config.sql.replay,
         cache: if config.cache.classic { CacheMode::Classic } else { CacheMode::Safe },
         tally: false,
         versions: versions(),

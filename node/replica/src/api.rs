@@ -281,8 +281,6 @@ pub struct Config {
     pub galera_compat: bool,
     /// The value of `innodb_snapshot_isolation` with which sessions begin, unless `galera_compat` turns it off.
     pub snapshot_isolation: bool,
-    /// True if a transaction that has only written runs again after a conflict at its COMMIT.
-    pub replay: bool,
     pub cache: CacheMode,
     /// True if nodes also have the room [`Tally`](crate::tally::Tally). Only tests set this.
     pub tally: bool,
@@ -515,8 +513,6 @@ pub struct Status {
     pub cache_classic: bool,
     /// True if sessions begin with `innodb_snapshot_isolation = OFF`.
     pub loses_updates: bool,
-    /// True if transactions are replayed, so that two holders of a lock can both commit.
-    pub replays: bool,
     /// The values of `SET GLOBAL`.
     pub globals: plait_sql::Globals,
     /// End of this node's lease, on its own clock; `None` if it has no usable lease.
@@ -619,8 +615,6 @@ pub struct Counters {
     pub local_commits: u64,
     /// Write-sets of this node that failed certification.
     pub local_cert_failures: u64,
-    /// Transactions that failed certification and were proposed again, after a replay gave the same results.
-    pub local_replays: u64,
     /// Number (`replicated`) and total size (`replicated_bytes`) of the write-sets that this node proposed.
     pub replicated: u64,
     pub replicated_bytes: u64,

@@ -151,11 +151,6 @@ pub enum Event {
         protocol: u16,
         rules: u16,
     },
-    /// A transaction failed certification and was replayed. Its statements gave the same answers, so it is
-    /// proposed again.
-    Replayed {
-        session: u64,
-    },
     /// A statement panicked because of a defect in Plait. Its session was closed, and the node continues.
     StatementPanicked {
         why: String,
@@ -200,7 +195,7 @@ impl Event {
         match self {
             // The same duplicates appear again after each restart, when the log is applied again.
             Event::Ordered { .. } | Event::DuplicateAnswered { .. } | Event::Held { .. } => Class::Flow,
-            Event::LockFreed { .. } | Event::Replayed { .. } => Class::Flow,
+            Event::LockFreed { .. } => Class::Flow,
             Event::IdsReserved { .. } | Event::AddedOverNewer { .. } => Class::Flow,
             Event::ScriptLogged { .. } | Event::CacheOrdered { .. } => Class::Flow,
             _ => Class::State,
@@ -238,7 +233,6 @@ impl Event {
             Event::CheckpointLags { .. } => "checkpoint_lags",
             Event::SessionEnded { .. } => "session_ended_for_memory",
             Event::VersionsAgreed { .. } => "versions_agreed",
-            Event::Replayed { .. } => "replayed",
             Event::StatementPanicked { .. } => "statement_panicked",
             Event::StateChanged { .. } => "state_changed",
             Event::CachePrimary { .. } => "cache_primary",
@@ -316,7 +310,6 @@ impl Event {
             Event::VersionsAgreed { protocol, rules } => {
                 vec![("protocol", protocol.to_string()), ("rules", rules.to_string())]
             }
-            Event::Replayed { session } => vec![("session", session.to_string())],
             Event::StatementPanicked { why } | Event::ContentsRefused { why } => vec![("why", why.clone())],
             Event::ContentDamaged { name } => vec![("name", name.to_string())],
             Event::FilesLost { files, path } => vec![("files", files.to_string()), ("path", path.clone())],

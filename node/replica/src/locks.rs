@@ -3,9 +3,10 @@
 //! Each node releases the locks of its own slot. The leader also releases the locks of nodes that have been
 //! silent for a long time. Such a node learns of the loss when it next tries to write under the lock.
 //! If a process is proved dead, the leader releases its locks at once.
-//! Invariant: safety does not depend on this file. A lock is a row. The row is deleted by an ordinary
+//! Invariant: safety does not depend on the time of a release. A lock is a row. The row is deleted by an ordinary
 //! transaction, and only if it has not changed since it was read. The holder's writes are certified against
 //! that row (`plait_store`, `named`).
+//! Invariant: a holder's locks of tables are released in the order of their names, so the first one stands for all.
 
 use crate::api::{SessionId, Ticket};
 use crate::event::Event;
@@ -69,6 +70,7 @@ impl Replica {
         }
         let mut gone = self.rooms.store.state.named_locks();
         gone.retain(|lock| self.is_gone(lock, now));
+        // The list is sorted by name. The fence needs that order if a holder's locks take several transactions.
         gone.truncate(LOCKS_MAX);
         if gone.is_empty() {
             return;

@@ -384,7 +384,6 @@ impl Replica {
             connection: id.0,
             galera: self.config.galera_compat,
             snapshot_isolation: self.config.snapshot_isolation,
-            replays: self.config.replay,
             epoch: self.consensus.epoch(),
             cluster: self.config.cluster,
             applied: self.rooms.store.state.applied(),
@@ -397,17 +396,12 @@ impl Replica {
     pub(crate) fn ran(&mut self, now: Now, id: SessionId, mut client: Box<Client>, had: bool, ran: Ran) {
         self.sessions.open =
             self.sessions.open + usize::from(client.session.in_transaction()) - usize::from(had);
-        let replays = std::mem::take(&mut client.session.replays);
         client.session.take_kills().into_iter().for_each(|kill| self.kill(kill));
         if let Ok(Progress::Wait(until)) = ran {
             client.doing = Doing::Waiting(until);
             self.sessions.awaiting_lease.extend(client.session.awaits_lease().then_some(id));
         }
         self.sessions.clients.insert(id, client);
-        if replays > 0 {
-            self.counters.local_replays += replays;
-            self.out.push(Output::Event(Event::Replayed { session: id.0 }));
-        }
         match ran {
             Ok(Progress::Yield) => self.sessions.run.push_back(id),
             Ok(Progress::Wait(until)) => drop(self.sessions.waiting.insert((until, id))),

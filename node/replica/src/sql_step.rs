@@ -42,7 +42,6 @@ struct Facts {
     status: Vec<(String, String)>,
     galera: bool,
     snapshot_isolation: bool,
-    replays: bool,
     epoch: BootEpoch,
     cluster: ClusterId,
     applied: Seqno,
@@ -83,7 +82,6 @@ impl SqlStep {
             connection: id.0,
             galera: facts.galera,
             snapshot_isolation: facts.snapshot_isolation,
-            replays: facts.replays,
             epoch: facts.epoch,
             cluster: facts.cluster,
             applied: facts.applied,
@@ -114,9 +112,7 @@ impl Replica {
         // A tick may transfer the lead, so all acknowledged writes of the cache must be in the log.
         self.end_cache_wave(now);
         let facts = self.with_context(now, id, client.caught_up, |_, _, ctx| {
-            let Context {
-                now, lease_wait, galera, snapshot_isolation, replays, epoch, cluster, applied, ..
-            } = *ctx;
+            let Context { now, lease_wait, galera, snapshot_isolation, epoch, cluster, applied, .. } = *ctx;
             let (may_read, may_go_on, status) = (ctx.may_read.clone(), ctx.may_go_on.clone(), (ctx.status)());
             Facts {
                 now,
@@ -126,7 +122,6 @@ impl Replica {
                 status,
                 galera,
                 snapshot_isolation,
-                replays,
                 epoch,
                 cluster,
                 applied,

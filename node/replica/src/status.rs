@@ -110,7 +110,6 @@ impl Replica {
             is_agreeing: self.agreement.is_open,
             galera_compat: self.config.galera_compat,
             globals: self.local.globals().clone(),
-            replays: self.config.replay && !self.config.galera_compat,
             loses_updates: self.config.galera_compat || !self.config.snapshot_isolation,
             cache_classic: self.config.cache == crate::CacheMode::Classic,
             lease_until: self.consensus.lease_until(now, Room::Store),
@@ -180,7 +179,8 @@ pub(crate) fn wsrep_rows(
         ("wsrep_received_bytes", counters.received_bytes.to_string()),
         ("wsrep_local_commits", counters.local_commits.to_string()),
         ("wsrep_local_cert_failures", counters.local_cert_failures.to_string()),
-        ("wsrep_local_replays", counters.local_replays.to_string()),
+        // Tools for Galera ask for this row. Plait replays no transaction.
+        ("wsrep_local_replays", "0".to_owned()),
         ("wsrep_local_send_queue", consensus.waiting().to_string()),
         ("wsrep_local_recv_queue", (consensus.commit().0 - consensus.applied_in(Room::Store).0).to_string()),
         ("wsrep_open_connections", open.0.to_string()),

@@ -224,7 +224,6 @@ impl Table {
             reads,
             galera_compat: false,
             snapshot_isolation: true,
-            replay: false,
             versions: crate::Versions::BUILD,
             cache: crate::CacheMode::Checked,
             tally: true,

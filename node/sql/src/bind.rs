@@ -36,6 +36,8 @@ pub(crate) mod write;
 pub(crate) use literal::{number, param_kind};
 pub(crate) use query::Query;
 
+pub(crate) use from::too_many_tables;
+
 use crate::expr::{ColumnId, Expr, Type};
 use crate::function::Checks;
 use crate::parse::complete::Findings;
@@ -80,8 +82,8 @@ pub struct Needs {
     pub privileges: Vec<Demand>,
     /// True if a value of the session or of a parameter went into the statement, so it serves only once.
     pub once: bool,
-    /// True if the statement reads or changes something that a rollback does not restore, such as a user variable.
-    pub session: bool,
+    /// True if the statement may run a trigger or a stored routine.
+    pub programs: bool,
     /// True if a step of the statement may take long.
     pub long: bool,
     /// True if binding has failed because it had no tables.
@@ -402,7 +404,6 @@ impl<'a, 'e> Binder<'a, 'e> {
             table = Table { info: self.env.txn.table(self.env.store, &name)?, temporary: false };
             self.needs.once = true;
         }
-        self.needs.session |= table.temporary;
         if self.needs.tables.iter().all(|(known, _)| *known != name) {
             self.needs.tables.push((name, table.clone()));
         }

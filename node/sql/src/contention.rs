@@ -9,14 +9,12 @@
 //! - `addition`: a standalone `UPDATE t SET n = n + 1 WHERE id = 7` goes into the log as a statement, so it
 //!   cannot conflict.
 //! - `retry`: a statement is run again after a conflict, in a new transaction or with a newer snapshot.
-//! - `replay`: a write-only transaction that failed certification at COMMIT is run again, if `sql.replay` is on.
 //!
 //! `imitation` takes some of this back under `galera_compat`.
 
 pub(crate) mod addition;
 pub(crate) mod imitation;
 pub(crate) mod reached;
-pub(crate) mod replay;
 pub(crate) mod retry;
 pub(crate) mod row_locks;
 pub mod row_queues;

@@ -31,8 +31,6 @@ use std::sync::Arc;
 /// The statements of one request.
 pub(crate) struct Script {
     sql: String,
-    /// Size of the file of LOAD DATA, in bytes.
-    file_bytes: usize,
     /// True if the client may send several statements at once.
     multi: bool,
     /// The statements that are not planned yet; `None` until the text is split.
@@ -79,7 +77,6 @@ impl Script {
         sql.truncate(sql.strip_suffix('\0').unwrap_or(&sql).len());
         Script {
             sql,
-            file_bytes: 0,
             multi,
             rest: None,
             actions: VecDeque::new(),
@@ -101,18 +98,13 @@ impl Script {
 
     /// Runs a LOAD DATA statement, whose file has come.
     pub fn load(load: Load, file: Arc<File>) -> Script {
-        let (file_bytes, actions) = (file.size(), [Statement::action(Parsed::new(load.with(file)))].into());
-        Script { file_bytes, actions, rest: Some(VecDeque::new()), ..Script::new(String::new(), false) }
+        let actions = [Statement::action(Parsed::new(load.with(file)))].into();
+        Script { actions, rest: Some(VecDeque::new()), ..Script::new(String::new(), false) }
     }
 
     /// The request's text; empty if it runs a prepared statement or brings a file.
     pub fn text(&self) -> &str {
         &self.sql
-    }
-
-    /// Size of the text, in bytes.
-    pub fn bytes(&self) -> usize {
-        self.sql.len() + self.file_bytes
     }
 
     /// The next action; `None` after the last one. An error ends the script.

@@ -34,7 +34,6 @@ pub(crate) mod vars;
 pub(crate) mod work;
 
 use crate::activity::Others;
-use crate::contention::replay::StatementLog;
 use crate::contention::taking::{allow_local_inserts, lock_gaps};
 use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
@@ -83,8 +82,6 @@ pub struct Context<'a> {
     pub may_block: bool,
     /// The value of `innodb_snapshot_isolation` in a session that has not set it.
     pub snapshot_isolation: bool,
-    /// True if a transaction that has only written may run again after a conflict at its COMMIT (`sql.replay`).
-    pub replays: bool,
     /// Boot epoch of the node, which identifies the holder of a named lock.
     pub epoch: BootEpoch,
     pub cluster: ClusterId,
@@ -109,7 +106,6 @@ impl Context<'static> {
             galera: false,
             may_block: true,
             snapshot_isolation: true,
-            replays: false,
             epoch: BootEpoch::ZERO,
             cluster: ClusterId([0; 16]),
             applied: Seqno::ZERO,
@@ -140,8 +136,6 @@ pub struct Session {
     /// The open transaction.
     pub(crate) txn: Option<Txn>,
     txn_start: TransactionStart,
-    /// The statements of the open transaction, for a replay at COMMIT.
-    pub(crate) log: StatementLog,
     /// True if a transaction has ended, and its locks are not released yet. The next one may be open already.
     pub(crate) has_ended: bool,
     /// The error of a transaction that [`Session::abort`] has ended, until the client gets it.
@@ -151,8 +145,6 @@ pub struct Session {
     pub(crate) vars: Vars,
     /// The memory of the transaction and of the temporary tables when it was last checked.
     admitted: [u64; 2],
-    /// Number of successful replays at COMMIT. The caller may set it to 0.
-    pub replays: u64,
     /// True if the last request that failed had committed something before.
     pub failed_after_commit: bool,
 }
@@ -170,14 +162,12 @@ impl Session {
             slot,
             txn: None,
             txn_start: TransactionStart::Settled,
-            log: StatementLog::default(),
             has_ended: false,
             aborted: None,
             accesses: Vec::new(),
             job: None,
             vars: Vars::new(slot),
             admitted: [0; 2],
-            replays: 0,
             failed_after_commit: false,
         }
     }
@@ -389,7 +379,6 @@ impl Session {
                     }
                     job.lease_missed = None;
                     self.end_starving(&mut job);
-                    let Err(error) = self.replay_failed(&mut job, error) else { continue };
                     self.settle_transaction(Some(&error));
 
                     let asks_for_retry = error.retry();
@@ -426,19 +415,18 @@ impl Session {
     ) -> Flow {
         self.settle_locks(matches!(job.phase, Phase::Next), local, ctx);
         match std::mem::replace(&mut job.phase, Phase::Next) {
-            Phase::Next if job.replay.is_some() => self.go_on_replaying(job, store, ctx),
             Phase::Next => self.next(job, store, local, ctx),
             Phase::Again(_) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
             Phase::Again(action) => self.act(job, action, store, ctx),
             Phase::Work(working) => self.work(job, working, store, local, ctx, budget),
-            Phase::Commit { txn, log, then } => {
+            Phase::Commit { txn, then } => {
                 if let Err(error) = job.ruled(store) {
                     let error = match error {
                         Error::DuplicateKey { .. } => txn.lost_write(store).unwrap_or(error),
                         _ => txn.named(error),
                     };
                     watch::refused(&error, None, local, &mut self.vars);
-                    return self.replay(job, txn.isolation(), log, then, error, ctx);
+                    return Flow::Fail(error);
                 }
                 watch::committed(&txn, None, store, &mut self.vars);
                 job.has_committed_transaction = true;
@@ -665,8 +653,6 @@ impl Session {
                 self.act(job, crate::script::done(), store, ctx)
             }
             Action::Answer(result) => {
-                // Disable replay: this statement may have changed a variable that an earlier statement read.
-                self.log.forget();
                 job.results.push(result);
                 Flow::Continue
             }

@@ -40,15 +40,13 @@ pub(crate) struct Statement {
     /// True once its first attempt has begun.
     has_begun: bool,
     deadline: Option<Mono>,
-    /// True if it reads or changes something of the session, so that running it later would not be the same.
-    touches_session: bool,
     /// True if it has `NOWAIT`.
     pub nowait: bool,
 }
 
 impl Statement {
     fn new(task: Task) -> Statement {
-        Statement { task, run: None, has_begun: false, deadline: None, touches_session: false, nowait: false }
+        Statement { task, run: None, has_begun: false, deadline: None, nowait: false }
     }
 
     /// The action that runs a parsed statement.
@@ -63,15 +61,6 @@ impl Statement {
 
     pub fn prepare(prepare: Prepare) -> Action {
         Action::Aside(Work::Sql(Box::new(Statement::new(Task::Prepare(Box::new(prepare))))))
-    }
-
-    /// The statement, if a replay of its transaction may run it again.
-    pub fn replayable(&self) -> Option<Arc<Parsed>> {
-        if let (Task::Rows(parsed), false) = (&self.task, self.touches_session) {
-            Some(Arc::clone(parsed))
-        } else {
-            None
-        }
     }
 
     pub fn is_select(&self) -> bool {
@@ -154,7 +143,6 @@ impl Statement {
         if is_first || compiled.needs.skips {
             env.local.queues.cluster.begin(env.ctx.connection, compiled.needs.skips, !is_first);
         }
-        self.touches_session = compiled.needs.session || env.vars.locals.program.is_some();
         self.has_begun = true;
         if let (What::Select(..), None) = (&parsed.syntax.what, self.deadline) {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);

@@ -130,6 +130,7 @@ impl crate::Txn {
             + self.replaced_bytes()
             + self.auxiliary_bytes()
             + self.locks_bytes()
+            + self.savepoints_bytes()
             + rows * WRITTEN_ROW_BYTES
     }
 }

@@ -6,6 +6,8 @@
 //! session that lost a lock without knowing it (its node was cut off, and the others released the lock) cannot commit.
 //! `LOCK TABLES … WRITE` takes a lock with a reserved name for each table. While its row exists, only a write-set that
 //! is certified against that row may change the table. `LOCK TABLES … READ` does the same, with a name for each holder.
+//! A holder of many tables is certified against the locks of those that it uses, and against its first such lock. That one
+//! is released no later than the others.
 //! The table is created when the first lock is requested. No client sees it.
 //! Not here: the lock functions of SQL, and the release of locks whose session or node is gone.
 
@@ -23,6 +25,7 @@ use crate::value::Value;
 use crate::zoo::{self, Bug};
 use crate::{key, row};
 use plait_base::{BootEpoch, Seqno, Slot};
+use std::collections::BTreeSet;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -99,7 +102,7 @@ pub fn table() -> TableDef {
 }
 
 impl Store {
-    /// All named locks that are held in the published state.
+    /// All named locks that are held in the published state, sorted by name.
     pub fn named_locks(&self) -> Vec<Lock> {
         let Some(info) = self.table(TABLE, self.applied()) else { return Vec::new() };
         let rows = self.tables[&info.id].rows.values();
@@ -116,6 +119,12 @@ impl Store {
     pub fn named_locks_changed(&self) -> Seqno {
         let table = self.table(TABLE, self.applied()).and_then(|info| self.tables.get(&info.id));
         table.map_or(Seqno::ZERO, |table| table.changed)
+    }
+
+    /// Returns whether it is certain that no named lock was taken or released after this published position.
+    pub fn named_locks_stand_since(&self, at: Seqno) -> bool {
+        // A snapshot from another node lacks the releases whose tombstones are gone.
+        self.horizon <= at && self.named_locks_changed() <= at
     }
 
     /// The locks in the published state that keep this mode from a table.
@@ -154,11 +163,13 @@ impl Store {
         let locks = self.table(TABLE, self.newest).filter(|_| !zoo::on(Bug::TableLockNotCertified));
         let Some(locks) = locks.filter(|info| self.tables[&info.id].live > 0) else { return Ok(()) };
 
+        let of_locks = reads.iter().filter(|read| tables[read.table].0 == locks.id);
+        let held: BTreeSet<&[u8]> = of_locks.map(|read| &read.key[..]).collect();
+
         for (at, (id, _)) in tables.iter().enumerate() {
             let Some(info) = self.tables.get(id).map(Table::info) else { continue };
             for (key, lock) in self.table_lock_rows(info.name(), LockMode::IntentionExclusive, self.newest) {
-                let is_holder = |read: &ReadKey| tables[read.table].0 == locks.id && read.key == key;
-                if lock.newest.is_row() && changes(at) && !reads.iter().any(is_holder) {
+                if lock.newest.is_row() && !held.contains(key) && changes(at) {
                     return Err(table_conflict(info, read_at, lock.newest.seqno));
                 }
             }

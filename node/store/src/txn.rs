@@ -110,8 +110,7 @@ pub struct Txn {
     undo: Vec<(TableId, Vec<u8>, Before)>,
     /// Length of `undo` at the start of the current statement (the last call to `mark`).
     mark: usize,
-    /// Each savepoint's name, with the values of `undo.len()` and `bytes` when it was set.
-    savepoints: Vec<(String, usize, u64)>,
+    savepoints: savepoint::Savepoints,
     /// `unlocked` holds the reads that will not be certified. The snapshot may move forward only if their data is
     /// unchanged. `unlocked_at_mark` is the number of these reads at the start of the statement.
     unlocked: UnlockedReads,
@@ -207,7 +206,7 @@ impl Txn {
             replaced_bytes: 0,
             undo_bytes: 0,
             mark: 0,
-            savepoints: Vec::new(),
+            savepoints: Default::default(),
             unlocked: UnlockedReads::default(),
             unlocked_at_mark: (0, 0),
             queued: Default::default(),

@@ -30,8 +30,6 @@ plait_base::planted_bugs! {
     ParentNotCertified,
     /// A session that lost a named lock can still commit, because commits do not depend on the lock.
     LockNotFenced,
-    /// A transaction that is replayed at COMMIT is committed even if its statements return different results.
-    ReplayBlind,
     /// After an ADD or DROP COLUMN, old rows are read as if they already had the new layout.
     OldRowNewSchema,
     /// Reserved and used ids do not raise the high-water mark, so ids of deleted rows are assigned again after a
@@ -155,8 +153,6 @@ plait_base::planted_bugs! {
     UnpublishedReleaseMissed,
     /// A node that loads a checkpoint or a snapshot does not take a tombstone for a change of its table.
     ImportForgetsDeletes,
-    /// A replay that begins again leaves out the statements that it has already run.
-    ReplaySkipsStatements,
     /// An answer shows a table's new definition before all serving nodes have it.
     DefinitionNotAwaited,
     /// A handler in a function or trigger takes a conflict, so that the statement goes on with an old row.

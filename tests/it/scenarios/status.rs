@@ -81,14 +81,7 @@ fn check_conflicts([a, b, _]: &mut [Session; 3]) {
         assert_eq!(a.run("COMMIT").error(), Some(1213));
     });
     assert_eq!(failures, 1);
-
-    let replays = growth(a, "local_replays", |a| {
-        a.rows("BEGIN");
-        a.rows(INCREMENT);
-        b.rows(INCREMENT);
-        a.rows("COMMIT");
-    });
-    assert_eq!(replays, 1);
+    assert_eq!(counter(a, "local_replays"), 0);
 }
 
 /// galera_bf_abort, galera_certification_double_failure: only the loser's node counts, and only once for two winners.
@@ -148,9 +141,7 @@ fn each_row_moves_with_the_events_that_it_counts() {
     if !need::program("mariadb") {
         return;
     }
-    let mut cluster = Cluster::new("status-rows");
-    cluster.set("sql.replay", "on");
-    cluster.start();
+    let cluster = Cluster::up("status-rows");
     let mut on = [1, 2, 3].map(|node| Session::open(&cluster, node));
     on[0].rows("CREATE TABLE t (id INT PRIMARY KEY, v INT)");
     on[0].rows("INSERT INTO t VALUES (1, 0), (2, 0)");

@@ -26,7 +26,6 @@ fn look(slot: u8, change: impl Fn(&mut Look)) -> Look {
         reads: Reads::Lease,
         galera_compat: false,
         loses_updates: false,
-        replays: false,
         versions: [plait_replica::Versions::BUILD; 2],
         is_agreeing: false,
         cache_classic: false,

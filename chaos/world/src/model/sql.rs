@@ -176,9 +176,8 @@ impl SqlModel {
         let mut results = std::mem::take(&mut pending.earlier_parts);
         results.extend(last_part);
 
-        let has_writes = |it: &Transaction| {
-            !it.final_executions(&self.history.states).iter().any(|it| it.changes_nothing())
-        };
+        let has_writes =
+            |it: &Transaction| !it.executions(&self.history.states).iter().any(|it| it.changes_nothing());
         match &pending.command {
             Command::Run(statement, via) => {
                 if *via == Via::Call && !statement.writes() {

@@ -53,7 +53,7 @@ pub struct LimitsPlan {
     /// If false, transactions do not wait for the locked rows of other nodes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub row_queues: Option<bool>,
-    /// True if the nodes replay transactions (`sql.replay`).
+    /// Has no effect. Plans of 0.6.0 have this field for the retired setting `sql.replay`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub replay: bool,
     /// The seed from which the limits on sizes in the code of locks get tiny values; see [`plait_base::rare::size`].

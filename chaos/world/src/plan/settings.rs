@@ -78,7 +78,8 @@ pub(super) fn draw(plan: &mut Plan, impact_max: Impact) {
     }
 
     let draws = &mut Draws::new(plan.seed, "plan.locks", 0);
-    plan.limits.replay = draws.chance(500) && plan.profile != "lockers";
+    // This draw was for a retired setting. It stays, so that each seed keeps its sizes.
+    draws.chance(500);
     if impact_max >= Impact::Conflict && draws.chance(400) {
         plan.limits.small_sizes = Some(plan.seed);
     }

@@ -240,3 +240,25 @@ fn a_field_that_a_fault_does_not_have_is_named() {
         assert_eq!(Plan::warnings(&draw(seed, "swarm-std").expect("a profile").json()), [""; 0]);
     }
 }
+
+#[test]
+fn a_plan_that_names_the_retired_setting_opens_with_one_warning() {
+    let paths = serde_json::json!({ "ReplayGivenUp": 25, "ReplayRestarted": 500 });
+    for fields in [
+        vec![("replay", true.into())],
+        vec![("forced", paths.clone())],
+        vec![("replay", true.into()), ("forced", paths)],
+    ] {
+        let mut saved = serde_json::json!(draw(1, "swarm-std").expect("a profile"));
+        let mut written = serde_json::json!({ "limits": {}, "faults": [] });
+        for (name, value) in fields {
+            saved["limits"][name] = value.clone();
+            written["limits"][name] = value;
+        }
+
+        for text in [saved.to_string(), written.to_string()] {
+            Plan::parse(&text).expect("it opens");
+            assert_eq!(Plan::warnings(&text), [plait_base::retired::SQL_REPLAY.note()]);
+        }
+    }
+}

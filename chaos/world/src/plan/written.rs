@@ -2,6 +2,7 @@
 
 use super::fields::{self, number};
 use super::{BadPlan, ClockPlan, DiskPlan, Fault, LimitsPlan, LoadPlan, NetPlan, OpPlan, Plan, draw, names};
+use plait_base::retired::SQL_REPLAY;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -82,14 +83,15 @@ fn complete_faults(list: &mut Value, is_single: bool) -> Result<u64, BadPlan> {
 }
 
 impl Plan {
-    /// One sentence for each field that a fault of this plan has, and that its kind does not know.
+    /// One sentence for each field that a fault of this plan has, and that its kind does not know. A retired setting gets one too.
     pub fn warnings(text: &str) -> Vec<String> {
         let mut given: Value = serde_json::from_str(text.trim_start_matches('\u{feff}')).unwrap_or_default();
         integers(&mut given);
-        let Some(list) = given.get_mut("faults") else { return Vec::new() };
+
+        let mut warnings = Vec::from_iter(names_replay(&given["limits"]).then(|| SQL_REPLAY.note()));
+        let Some(list) = given.get_mut("faults") else { return warnings };
         fields::number_nodes(list);
 
-        let mut warnings = Vec::new();
         for (at, fault) in names::translate(list.as_array().cloned().unwrap_or_default()).unwrap_or_default()
         {
             for name in fields::ignored::<super::FaultKind>(&fault) {
@@ -101,6 +103,12 @@ impl Plan {
         }
         warnings
     }
+}
+
+/// Returns whether these limits turn `sql.replay` on, or force one of its rare paths.
+fn names_replay(limits: &Value) -> bool {
+    let mut paths = limits["forced"].as_object().into_iter().flat_map(|forced| forced.keys());
+    limits["replay"] == true || paths.any(|name| name.starts_with("Replay"))
 }
 
 fn check_part<T: DeserializeOwned>(plan: &Value, name: &str) -> Result<(), BadPlan> {

@@ -1,4 +1,4 @@
-//! SQL workload: transactions as SQL text, so that parsing, planning, execution and replay are tested as well.
+//! SQL workload: transactions as SQL text, so that parsing, planning and execution are tested as well.
 //! There are transfers in several statements and in one, lists that grow by CONCAT, and different reads that must
 //! return the same data.
 

@@ -38,14 +38,12 @@ pub struct Settings {
     pub cache_bytes_max: Option<u64>,
     pub row_queues: Option<bool>,
     pub snapshot_isolation: Option<bool>,
-    pub replay: Option<bool>,
 }
 
 impl Settings {
     pub(super) fn change(&self, config: &mut Config) {
         config.galera_compat = self.galera_compat;
         config.snapshot_isolation = self.snapshot_isolation.unwrap_or(config.snapshot_isolation);
-        config.replay = self.replay.unwrap_or(config.replay);
         config.reads = self.reads.unwrap_or(config.reads);
         config.cache = self.cache.unwrap_or(config.cache);
         config.limits.row_queues = self.row_queues.unwrap_or(config.limits.row_queues);

@@ -338,7 +338,6 @@ fn mark(event: &Event) -> Option<Mark> {
         Event::CheckpointFailed { .. } => Mark::CheckpointFailed,
         Event::CheckpointUnreadable { .. } => Mark::CheckpointUnreadable,
         Event::ContentDamaged { .. } => Mark::ContentDamaged,
-        Event::Replayed { .. } => Mark::Replayed,
         Event::LockFreed { earlier: true, .. } => Mark::LockFreedByEpoch,
         Event::LockFreed { .. } => Mark::LockFreed,
         Event::AddedOverNewer { .. } => Mark::AddedOverNewer,

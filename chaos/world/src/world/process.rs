@@ -71,7 +71,6 @@ impl World {
             reads: if self.plan.index_reads.contains(&slot.get()) { Reads::Index } else { Reads::Lease },
             galera_compat: false,
             snapshot_isolation: true,
-            replay: self.plan.limits.replay,
             versions: match self.plan.upgrades_ms.get(slot.at()) {
                 Some(ms) if self.now_ns >= ms * MS => plait_replica::Versions::NEXT,
                 _ => plait_replica::Versions::BUILD,

@@ -10,11 +10,13 @@ pub use crate::programs::sibling;
 pub use login::Login;
 pub use plait_supervisor::cluster::*;
 
+use crate::context::Context;
 use crate::fail::{Fail, Res, nearest};
 use crate::home::Place;
 use crate::mounts;
 use crate::ports;
 use crate::slot::Slot;
+use plait_base::retired;
 use plait_proto::{doors, local};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -135,6 +137,10 @@ fn check_users(cluster: &Cluster, keys: &[Key]) -> Res<()> {
 
 /// Reads settings that are written as `KEY=VALUE`.
 pub(crate) fn read_flags(keys: &[Key], flags: &[String]) -> Res<Vec<Setting>> {
+    if let Some(setting) = flags.iter().find_map(|flag| retired::turned_on(flag)) {
+        return Err(Fail::usage(setting.refusal(), setting.why).next(setting.next));
+    }
+
     let read = |flag: &String| {
         let (key, text) = flag.split_once('=').ok_or_else(|| {
             Fail::usage(format!("`--set {flag}` has no `=`"), "a setting is a key and a value")
@@ -147,7 +153,12 @@ pub(crate) fn read_flags(keys: &[Key], flags: &[String]) -> Res<Vec<Setting>> {
         let value = if is_password { text.into() } else { from_text(text.trim()) };
         Ok(Setting { key, value, origin: Origin::Flag })
     };
-    flags.iter().map(read).collect()
+    flags.iter().filter(|flag| retired::named(flag).is_none()).map(read).collect()
+}
+
+/// Removes the retired settings from a stored list of `KEY=VALUE`, and says so.
+pub fn drop_retired(ctx: &Context, stored: &mut Vec<String>) {
+    stored.retain(|text| retired::named(text).inspect(|setting| ctx.note(&setting.note())).is_none());
 }
 
 /// Collects the values that are set for the nodes, each with its source. Refuses keys that do not exist.
@@ -160,7 +171,7 @@ pub fn settings(
     check_users(cluster, keys)?;
 
     let mut found: BTreeMap<String, (toml::Value, Origin)> = BTreeMap::new();
-    for (key, value) in cluster.rest.iter().filter(|(key, _)| *key != REAL) {
+    for (key, value) in cluster.rest.iter().filter(|(key, _)| *key != REAL && retired::named(key).is_none()) {
         check_key(keys, key, "cluster.toml")?;
         found.insert(key.clone(), (value.clone(), Origin::File));
     }

@@ -36,8 +36,7 @@ impl Like {
 
     /// True for a key of Plait's configuration whose value these rules decide themselves.
     pub fn decides(self, key: &str) -> bool {
-        self != Like::Plait
-            && ["galera_compat", "cache.classic", "read", "limits.row_queues", "sql.replay"].contains(&key)
+        self != Like::Plait && ["galera_compat", "cache.classic", "read", "limits.row_queues"].contains(&key)
     }
 }
 

@@ -155,8 +155,9 @@ impl Sitting {
             }
         }
         token.map(|token| home::replace(&place.console_token(), &token)).transpose()?;
-        let set = self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone());
-        let set = set.chain(self.lab.real().map(|real| format!("real={}", real.services))).collect();
+        let mut set = Vec::from_iter(self.lab.plan.settings.iter().map(|setting| setting.get_ref().clone()));
+        plait_control::cluster::drop_retired(&self.ctx, &mut set);
+        set.extend(self.lab.real().map(|real| format!("real={}", real.services)));
         let started =
             up::up(&self.ctx, &up::Options { port_base: Some(base), set, ..up::Options::default() }, None)
                 .await?;

@@ -51,7 +51,9 @@ impl Game {
         world.hand().settings =
             crate::nodes::first_settings(world.plan(), sitting.as_ref().map(|it| &*it.lab))?;
         let has_setup = world.plan().is_endless();
+        let lab = sitting.as_ref().map(|it| it.lab.clone());
         Ok(Game::beginning_with(world, run, sitting, async move |hand| {
+            crate::nodes::tell_retired(&mut hand.stage(), lab.as_deref());
             if has_setup {
                 hand.sleep(READY_NS).await;
                 sessions::set_up(&hand).await;

@@ -4,6 +4,7 @@ use crate::stage::{Hand, Stage};
 use crate::{MS, SECOND, command};
 use plait_base::Slot;
 use plait_base::reach::Way;
+use plait_base::retired;
 use plait_lesson::Lab;
 use plait_replica::{CacheMode, Reads};
 use plait_words::fail::{Code, Fail, Res};
@@ -14,7 +15,7 @@ const SERVES_NS_MAX: u64 = 3 * SECOND;
 /// How long each node is down in a rolling restart.
 const RESTART_NS: u64 = 10 * MS;
 const CACHE_MIB_MAX: u64 = 64;
-const SETTINGS: &str = "galera_compat, cache.classic, limits.row_queues, sql.replay and sql.innodb_snapshot_isolation (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
+const SETTINGS: &str = "galera_compat, cache.classic, limits.row_queues and sql.innodb_snapshot_isolation (on or off), read (lease, index or local), and cache.memory_bytes_max (1MiB to 64MiB)";
 
 /// Changes a setting, as in `galera_compat=on`.
 pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
@@ -30,7 +31,8 @@ pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
         }
         ("limits.row_queues", Some(_), _) => settings.row_queues = switch,
         ("sql.innodb_snapshot_isolation", Some(_), _) => settings.snapshot_isolation = switch,
-        ("sql.replay", Some(_), _) => settings.replay = switch,
+        // A link or a lab may name one.
+        _ if retired::named(key).is_some() => {}
         ("read", _, "lease") => settings.reads = Some(Reads::Lease),
         ("read", _, "index") => settings.reads = Some(Reads::Index),
         ("read", _, "local") => settings.reads = Some(Reads::Local),
@@ -215,7 +217,23 @@ pub async fn up(hand: &Hand, changes: &[String]) -> Res<String> {
             release(&mut hand.stage(), slot);
         }
     }
-    Ok(all_serve(hand).await)
+
+    let state = all_serve(hand).await;
+    Ok(match changes.iter().find_map(|text| retired::named(text)) {
+        Some(setting) => format!("{state} Note: {}.", setting.note()),
+        None => state,
+    })
+}
+
+/// Tells the events of the retired settings that the run's plan or lab names.
+pub fn tell_retired(stage: &mut Stage, lab: Option<&Lab>) {
+    let texts = lab.iter().flat_map(|lab| &lab.plan.settings);
+    let of_lab = texts.filter_map(|text| retired::named(text.get_ref()));
+    let of_plan = stage.world.plan().limits.replay.then_some(&retired::SQL_REPLAY);
+
+    for setting in of_lab.chain(of_plan) {
+        stage.tell(Slot::ALL[0], "setting_retired", &[("key", setting.key.to_owned())]);
+    }
 }
 
 pub fn wipe(stage: &mut Stage, slots: &[Slot], accepts_loss: bool) -> Res<String> {

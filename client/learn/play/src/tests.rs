@@ -2,6 +2,7 @@
 
 mod buyers;
 mod plans;
+mod retired;
 mod scenarios;
 
 use crate::{MS, Playground, SECOND, challenge, lab};

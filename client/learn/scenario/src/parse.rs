@@ -330,7 +330,10 @@ impl<'a> Parser<'a> {
                 )
                 .next("write it as in: $ up --like innodb"));
             };
-            self.scenario.settings.push((place.clone(), setting.to_owned()));
+            match plait_base::retired::named(setting) {
+                Some(retired) => self.scenario.notes.push(format!("{place}: {}.", retired.note())),
+                None => self.scenario.settings.push((place.clone(), setting.to_owned())),
+            }
         }
         Ok(())
     }

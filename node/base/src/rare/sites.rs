@@ -16,7 +16,8 @@ pub enum Impact {
 }
 
 /// Names of paths that no longer exist. Saved plans may contain them, and a hunt reports them as never taken.
-pub const RETIRED: [&str; 2] = ["CommitCut", "CommitPaused"];
+pub const RETIRED: [&str; 5] =
+    ["CommitCut", "CommitPaused", "ReplayDiffered", "ReplayGivenUp", "ReplayRestarted"];
 
 macro_rules! sites {
     ($($(#[$doc:meta])* $name:ident: $impact:ident, $per_mille:literal;)*) => {
@@ -95,8 +96,6 @@ sites! {
     MemoryAwaited: Rerun, 300;
     /// A session finds no lease for one slice.
     LeaseMissed: Rerun, 50;
-    /// A replay begins again between two statements, as if it had lost a deadlock.
-    ReplayRestarted: Rerun, 500;
 
     /// A statement that has lost a conflict locks its tables.
     StatementStarved: Conflict, 1000;
@@ -106,8 +105,6 @@ sites! {
     ReadRangesMerged: Conflict, 300;
     /// A transaction stops tracking its plain reads, so its snapshot can't move.
     ReadsUntracked: Conflict, 100;
-    /// A transaction stops recording its statements, so it can't be replayed.
-    ReplayGivenUp: Conflict, 100;
     /// A locking scan locks the rest of its range at once.
     ScanLocksRest: Conflict, 500;
     /// A statement does not ask the cluster's queues for its rows.
@@ -148,8 +145,6 @@ sites! {
     StatementUndone: Unforced, 0;
     /// KILL has ended a running statement.
     StatementInterrupted: Unforced, 0;
-    /// A replayed statement has got another answer.
-    ReplayDiffered: Unforced, 0;
     /// A write-set travels in pieces.
     PieceSent: Unforced, 0;
     /// The actions of a foreign key have used up a slice.

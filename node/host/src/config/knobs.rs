@@ -133,7 +133,6 @@ knobs! {
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
     "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = a share of host.memory_bytes_max, 0 = no bound";
     "sql.innodb_snapshot_isolation" sql.snapshot_isolation: "a write fails (1213) rather than act on a row that is newer than its snapshot; off = as in MySQL, updates can be lost";
-    "sql.replay" sql.replay: "run a transaction that only wrote again if its COMMIT loses a conflict; fewer 1213s, but two holders of a lock can both commit";
     "sql.consecutive_ids" sql.consecutive_ids: "n1 gives ids in steps of one, and no other node may write; `plait up --init-ids` sets it while it loads";
     "sql.tls" sql.tls: "offer TLS to the clients of SQL";
     "sql.tls_cert" sql.tls_cert: "file with the certificate for them, and its chain; `plait up` makes one for 127.0.0.1";

@@ -175,3 +175,16 @@ fn every_limit_has_a_key() {
     } = Limits::default();
     assert_eq!(KNOBS.iter().filter(|knob| knob.key.starts_with("limits.")).count(), 36);
 }
+
+#[test]
+fn a_retired_setting_passes_in_a_file_and_is_refused_as_a_flag() {
+    for setting in retired::SETTINGS {
+        let key = setting.key;
+        assert!(KNOBS.iter().all(|knob| knob.key != key));
+        assert_eq!(Config::read(&format!("{key} = \"on\"\n{LEAST}"), &[]).unwrap().retired, [setting]);
+
+        let with_flag = |value: &str| Config::read(LEAST, &[format!("{key}={value}")]).err();
+        assert_eq!(with_flag("on"), Some(Error::Retired(setting)));
+        assert_eq!(with_flag("off"), None);
+    }
+}

@@ -25,14 +25,6 @@ impl Service {
 
     /// The promise that is in force, with the setting that weakens it.
     pub fn promise(self, account: &Account) -> String {
-        let promise = self.promise_on_data(account);
-        if self == Service::Sql && account.status.replays {
-            return format!("{promise}; sql.replay: two holders of a lock can both commit");
-        }
-        promise
-    }
-
-    fn promise_on_data(self, account: &Account) -> String {
         let status = &account.status;
         let local = if status.galera_compat { "galera_compat" } else { "read=local" };
         let reads_locally = status.galera_compat || status.reads == Reads::Local;
@@ -74,7 +66,7 @@ impl Service {
     pub fn is_weakened(self, account: &Account) -> bool {
         let reads_locally = account.status.galera_compat || account.status.reads == Reads::Local;
         match self {
-            Service::Sql => reads_locally || account.status.loses_updates || account.status.replays,
+            Service::Sql => reads_locally || account.status.loses_updates,
             Service::Cache => account.status.cache_classic,
             Service::Files => reads_locally || account.files_classic,
         }

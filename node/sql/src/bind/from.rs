@@ -373,5 +373,10 @@ fn few_tables(names: &Names) -> Result<(), Error> {
     if names.offers.len() <= TABLES_MAX {
         return Ok(());
     }
-    refuse(1116, "HY000", format!("Too many tables; MySQL can only use {TABLES_MAX} tables in a join"))
+    Err(too_many_tables())
+}
+
+pub fn too_many_tables() -> Error {
+    let message = format!("Too many tables; MySQL can only use {TABLES_MAX} tables in a join");
+    Error::Sql { code: 1116, state: "HY000", message }
 }

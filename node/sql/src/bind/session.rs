@@ -116,7 +116,6 @@ impl Binder<'_, '_> {
     fn user_variable(&mut self, name: &str) -> Expr {
         let mut value = self.constant(self.env.vars.user_var(name), Strength::System);
         value.ty.nullable = true;
-        self.needs.session = true;
         if !self.assigns {
             return value;
         }
@@ -136,7 +135,6 @@ impl Binder<'_, '_> {
         if self.reach < Reach::Session {
             return super::unsupported(":= in this place");
         }
-        self.needs.session = true;
         let mut value = self.expr(value)?;
         // A variable holds a date as a text.
         if plait_store::is_moment(value.ty.kind) {

@@ -57,7 +57,7 @@ impl Binder<'_, '_> {
                 self.env.local.caching(|local| local.programs.trigger(&info, trigger, self.env.vars))?;
             target.triggers.push((trigger.event, trigger.before, program));
             self.takes_long()?;
-            self.needs.session = true;
+            self.needs.programs = true;
         }
         Ok(target)
     }
@@ -73,7 +73,7 @@ impl Binder<'_, '_> {
         else {
             return Ok(None);
         };
-        (self.needs.once, self.needs.session) = (true, true);
+        (self.needs.once, self.needs.programs) = (true, true);
         self.demand(crate::users::rights::Privilege::EXECUTE, &routine.database, None)?;
         self.takes_long()?;
         self.env.local.caching(|local| local.programs.routine(&routine)).map(Some)

@@ -135,9 +135,8 @@ impl Binder<'_, '_> {
                 );
             }
             for (item, variable) in block.items.iter_mut().zip(variables) {
-                match variable {
-                    Variable::Local(at) => *item = self.assignable(item.take(), self.locals.column(*at).kind),
-                    Variable::User(_) | Variable::Parameter => self.needs.session = true,
+                if let Variable::Local(at) = variable {
+                    *item = self.assignable(item.take(), self.locals.column(*at).kind);
                 }
             }
         }

@@ -92,7 +92,6 @@ impl Session {
                 txn.undo();
             }
             txn.statement_ended();
-            self.log.forget();
         }
         Flow::Fail(error)
     }

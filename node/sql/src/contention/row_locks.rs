@@ -18,7 +18,7 @@ use super::row_queues::{Letter, Member};
 use granted::Granted;
 use plait_base::{Mono, Seqno, Wall};
 use plait_store::key::{self, Key};
-use plait_store::txn::locks::{KeyRange, KeySpace, LockRequest, Undone, Wanted};
+use plait_store::txn::locks::{KeyRange, KeySpace, LockRequest, Wanted};
 use plait_store::zoo::Bug;
 use plait_store::{ApplierLock, LockMode, Store, TableId, Txn, zoo};
 use report::{LockCounters, Transaction};
@@ -352,12 +352,10 @@ impl RowLockTable {
     pub(crate) fn end_statement(&mut self, session: u64, txn: &mut Txn) {
         self.stop_waiting(session);
         if let Some(undone) = txn.take_undone() {
-            self.granted.drop_inserts(session, undone == Undone::ToSavepoint, |space, key| {
-                txn.keeps_insert(space, key)
-            });
+            self.granted.drop_inserts(session, undone, |space, key| txn.keeps_insert(space, key));
             self.call_free();
         }
-        self.granted.end_statement(session);
+        self.granted.end_statement(session, txn.last_savepoint());
         if let Some(transaction) = self.transactions.get_mut(&session) {
             transaction.follow(txn);
             transaction.query = None;

@@ -169,10 +169,6 @@ impl File {
         self.records
     }
 
-    pub(crate) fn size(&self) -> usize {
-        self.bytes.len()
-    }
-
     /// The records of one group, for a statement that wants so many `fields`. A longer record keeps one field more.
     pub(crate) fn piece(&self, at: usize, fields: usize) -> Vec<Record> {
         let (mut rest, mut records) =

@@ -32,6 +32,7 @@ const ENDS: &[&str] = &[
     "INTERSECT",
     "WINDOW",
     "ON",
+    "SELECT",
 ];
 
 /// Maximum length of a column's name, in characters. MySQL cuts a longer text too.
@@ -46,6 +47,9 @@ pub fn label(text: &str) -> String {
 pub fn texts(tokens: &[TokenWithSpan], source: &Source) -> Vec<(Location, Vec<String>)> {
     let (mut all, places) = (Vec::new(), std::cell::LazyCell::new(|| source.places()));
     for (at, select) in tokens.iter().enumerate().filter(|(_, token)| is(&token.token, "SELECT")) {
+        if at > 0 && tokens[at - 1].token == Token::Period {
+            continue;
+        }
         let items = items(&tokens[at + 1..]);
         let plain = |item: &&[TokenWithSpan]| match item {
             [.., last] if last.token == Token::Mul => true,

@@ -23,6 +23,9 @@ pub type Locals<'a> = &'a dyn Fn(&str) -> Option<usize>;
 const FIRST_WORDS: &[&str] =
     &["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE", "WITH", "VALUES", "TABLE", "DO", "CALL"];
 
+/// Marks a token, so that one pass removes all such tokens. No statement has this one.
+const REMOVED: Token = Token::EOF;
+
 /// Returns whether a statement that begins with this token is read here.
 pub fn begins(token: &Token) -> bool {
     *token == Token::LParen || FIRST_WORDS.iter().any(|first| is(token, first))
@@ -89,10 +92,11 @@ fn share_locks(tokens: &mut Vec<TokenWithSpan>) {
         if WORDS.iter().enumerate().all(|(n, word)| tokens.get(at + n).is_some_and(|it| is(&it.token, word)))
         {
             tokens[at].token = Token::make_keyword("FOR");
-            tokens.remove(at + 3);
-            tokens.remove(at + 1);
+            tokens[at + 1].token = REMOVED;
+            tokens[at + 3].token = REMOVED;
         }
     }
+    tokens.retain(|it| it.token != REMOVED);
 }
 
 /// Replaces `FOR UPDATE OF a, b NOWAIT` by one clause for each table, which the parser knows.
@@ -128,9 +132,11 @@ fn quoted_variables(tokens: &mut Vec<TokenWithSpan>) {
         };
         if tokens[at - 1].token == Token::AtSign || is(&tokens[at - 1].token, "@") {
             tokens[at - 1].token = Token::make_word(&format!("@{name}"), None);
-            tokens[at - 1].span.end = tokens.remove(at).span.end;
+            tokens[at - 1].span.end = tokens[at].span.end;
+            tokens[at].token = REMOVED;
         }
     }
+    tokens.retain(|it| it.token != REMOVED);
 }
 
 /// Takes the INTO clause out of a query. It may stand behind the select list or at the end.

@@ -86,8 +86,8 @@ pub fn versioned(sql: &str) -> (Cow<'_, str>, Vec<Range<usize>>) {
     ((out + &sql[copied..]).into(), comments)
 }
 
-/// Converts the tokenizer's line and column numbers to offsets in the text. Lookups in ascending order need
-/// only one pass over the text.
+/// Converts the tokenizer's line and column numbers to offsets in the text. A lookup goes on from the last one
+/// in its line, so it costs their distance.
 pub struct Places<'s> {
     sql: &'s str,
     /// Start of each line.
@@ -108,6 +108,10 @@ impl<'s> Places<'s> {
         let Some(begin) = self.lines.get(line) else { return self.sql.len() };
         let (skipped, begin) = match self.last.get() {
             (last_line, last_column, at) if last_line == line && last_column <= column => (last_column, at),
+            (last_line, last_column, at) if last_line == line && last_column - column < column => {
+                let back = self.sql[..at].char_indices().nth_back(last_column - column - 1);
+                (column, back.expect("the line has the columns before the last one").0)
+            }
             _ => (0, *begin),
         };
         // `Chars` skips many characters at a time, and `CharIndices` does not.

@@ -22,6 +22,10 @@ pub const TREE_DEPTH_MAX: usize = 1_000;
 pub const EXPR_DEPTH_MAX: usize = 200;
 /// Maximum nesting of an expression. Default 60; more is refused with `TooLarge`.
 pub const NESTING_MAX: usize = 60;
+/// Parentheses beyond this depth are refused before any other pass reads them. The parser does not count all of them as nesting.
+const PARENTHESES_MAX: usize = 4 * NESTING_MAX;
+/// Maximum number of joins in a query and in those around it. The parser recurses for each join whose ON comes later.
+const JOINS_MAX: usize = 300;
 
 static DIALECT: MySql = MySql::new();
 
@@ -172,6 +176,7 @@ impl Tokens {
     /// Checks the statement's depth, and moves its tokens into a parser.
     pub fn parser(&mut self) -> Result<Parser<'static>, Error> {
         self.tokens = crate::parse::chains::grouped(std::mem::take(&mut self.tokens));
+        self.check_nesting()?;
         self.check_depth()?;
         Ok(parser_of(std::mem::take(&mut self.tokens)))
     }
@@ -255,6 +260,36 @@ impl Tokens {
     /// Position of the statement in the request.
     pub fn place(&self) -> Location {
         self.tokens[0].span.start
+    }
+
+    /// Refuses parentheses and joins that are nested too deeply.
+    fn check_nesting(&self) -> Result<(), Error> {
+        const BEFORE_NEXT_QUERY: [&str; 5] = ["UNION", "EXCEPT", "INTERSECT", "ALL", "DISTINCT"];
+        // `around` has the value of `joins` at each open parenthesis.
+        let (mut joins, mut around) = (0, Vec::new());
+
+        for (at, token) in self.tokens.iter().enumerate() {
+            let follows_query = || BEFORE_NEXT_QUERY.iter().any(|word| self.is(at.wrapping_sub(1), word));
+            match &token.token {
+                Token::LParen => around.push(joins),
+                Token::RParen => joins = around.pop().unwrap_or(joins),
+                Token::SemiColon => joins = 0,
+                Token::Word(word) => match word.keyword {
+                    Keyword::JOIN | Keyword::STRAIGHT_JOIN => joins += 1,
+                    Keyword::SELECT if follows_query() => joins = around.last().copied().unwrap_or(0),
+                    _ => {}
+                },
+                _ => {}
+            }
+
+            if around.len() > PARENTHESES_MAX {
+                return Err(refused(ParserError::RecursionLimitExceeded));
+            }
+            if joins > JOINS_MAX {
+                return Err(crate::bind::too_many_tables());
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a statement whose tree would be too deep. Each operator in a chain adds one level, and parentheses

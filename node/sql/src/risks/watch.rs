@@ -183,7 +183,7 @@ pub(crate) fn conflict(table: Option<&str>, request: Option<&str>, vars: &mut Va
     notice(Rule::Conflict, table, request, (0, 0), vars);
 }
 
-/// The log has refused a write-set. It may still be retried or replayed.
+/// The log has refused a write-set. It may still be retried.
 pub(crate) fn refused(error: &Error, request: Option<&str>, local: &Local, vars: &mut Vars) {
     if let Error::Conflict { table, winner, .. } = error
         && local.is_foreign(*winner)

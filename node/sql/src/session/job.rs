@@ -1,6 +1,5 @@
 //! The request that a session is working on: where its actions come from, what it waits for, and its results so far.
 
-use crate::contention::replay::{Replay, StatementLog};
 use crate::contention::starving::Starving;
 use crate::ddl::alter::Alter;
 use crate::local::Local;
@@ -35,9 +34,6 @@ pub(crate) struct Job {
     pub(super) sending: Option<Sending>,
     pub(super) piece_bytes: usize,
     pub(crate) starving: Starving,
-    /// A replay in progress.
-    pub(crate) replay: Option<Box<Replay>>,
-    pub(crate) replays_left: Option<u32>,
     /// True if a part of the answer was sent, and the client has not asked for more.
     pub(crate) told: bool,
     /// True if the request must fail as soon as possible.
@@ -67,7 +63,6 @@ pub(crate) enum Phase {
     /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
     Commit {
         txn: Box<Txn>,
-        log: StatementLog,
         then: Option<Action>,
     },
     /// Waits for the verdict of CREATE TABLE.
@@ -99,8 +94,6 @@ impl Job {
             sending: None,
             piece_bytes: PIECE_BYTES,
             starving: Starving::No,
-            replay: None,
-            replays_left: None,
             told: false,
             interrupted: false,
             lease_missed: None,
@@ -147,14 +140,6 @@ impl Job {
         match &self.plan {
             Plan::One(_) => "",
             Plan::Sql(script) => script.text(),
-        }
-    }
-
-    /// Size of the request's text, in bytes.
-    pub(crate) fn text_bytes(&self) -> usize {
-        match &self.plan {
-            Plan::One(_) => 0,
-            Plan::Sql(script) => script.bytes(),
         }
     }
 

@@ -5,6 +5,7 @@
 
 use super::{Flow, Job, Phase, Progress, Session};
 use crate::local::Local;
+use crate::session::vars::Vars;
 use crate::session::work::{WaitsFor, Working};
 use plait_base::rare::{self, Site};
 use plait_base::{Budget, Mono};
@@ -39,6 +40,19 @@ pub(crate) fn admit_growth(budget: &Budget, grows: impl FnOnce() -> bool) -> Res
     }
     let message = budget.refusal("The store is full: more data", "Delete rows, tables, keys or files");
     Err(Error::Sql { code: FULL, state: "HY000", message })
+}
+
+/// Fails if a further savepoint would make the transaction too large.
+pub(super) fn admit_savepoint(txn: &Txn, name: &str, vars: &Vars) -> Result<(), Error> {
+    let budget = vars.held.budget();
+    let bytes = txn.memory_bytes() + Txn::savepoint_bytes(name);
+    if bytes <= budget.modest_bytes() || bytes <= budget.part(TRANSACTION_PARTS) && budget.admits(bytes / 2) {
+        return Ok(());
+    }
+
+    let message =
+        budget.refusal("The transaction", "Release savepoints, or write fewer rows in one transaction");
+    Err(Error::Sql { code: 1105, state: "HY000", message })
 }
 
 /// Fails as for want of memory, if the simulator forces this site.

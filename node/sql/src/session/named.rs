@@ -12,11 +12,14 @@ use crate::session::vars::Vars;
 use crate::statement::Asking;
 use plait_base::{Mono, Seqno};
 use plait_store::named::{
-    Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, lock_on_node, table, table_on_node,
+    Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, lock_on_node, readers_of, table,
+    table_on_node,
 };
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, LockMode, StepResult, Store, TableInfo, Txn, row};
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -82,7 +85,11 @@ pub(crate) enum Ask {
 
 /// The named locks of one session.
 #[derive(Debug, Default)]
-pub(crate) struct Held(BTreeMap<String, Hold>);
+pub(crate) struct Held {
+    locks: BTreeMap<String, Hold>,
+    /// The published position at which the session was last found to have all these locks.
+    checked_at: Cell<Option<Seqno>>,
+}
 
 #[derive(Debug)]
 struct Hold {
@@ -93,30 +100,47 @@ struct Hold {
 
 impl Held {
     pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.locks.is_empty()
     }
 
     pub fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.locks.contains_key(name)
     }
 
     /// True if the session holds locks of `LOCK TABLES`.
     pub fn has_tables(&self) -> bool {
-        !self.has(READ_LOCK) && self.0.keys().any(|name| name.starts_with(OF_TABLE))
+        !self.has(READ_LOCK) && self.beginning_with(OF_TABLE).next().is_some()
+    }
+
+    /// The names with this beginning, in their order.
+    fn beginning_with(&self, start: &str) -> impl Iterator<Item = &String> {
+        let from = self.locks.range::<str, _>((Bound::Included(start), Bound::Unbounded));
+        from.map(|(name, _)| name).take_while(move |name| name.starts_with(start))
+    }
+
+    /// The names of the locks of `GET_LOCK`. They sort before and after those of tables.
+    fn of_functions(&self) -> impl Iterator<Item = &String> {
+        let before = self.locks.keys().take_while(|name| name.as_str() < OF_TABLE);
+        let after = self
+            .locks
+            .keys()
+            .rev()
+            .take_while(|name| name.as_str() > OF_TABLE && !name.starts_with(OF_TABLE));
+        before.chain(after)
     }
 
     /// Leaves the locks of tables to the node, which releases all that no session has.
     pub fn forget_tables(&mut self) {
-        self.0.retain(|name, _| !name.starts_with(OF_TABLE));
+        self.locks.retain(|name, _| !name.starts_with(OF_TABLE));
     }
 
     /// The names of the locks of tables, or of all other locks.
     fn names(&self, of_tables: bool) -> Vec<String> {
-        self.0.keys().filter(|name| name.starts_with(OF_TABLE) == of_tables).cloned().collect()
+        self.locks.keys().filter(|name| name.starts_with(OF_TABLE) == of_tables).cloned().collect()
     }
 
     fn check_room(&self, more: usize) -> Result<(), Error> {
-        let (got, max) = ((self.0.len() + more) as u64, LOCKS_MAX as u64);
+        let (got, max) = ((self.locks.len() + more) as u64, LOCKS_MAX as u64);
         if got > max {
             return Err(Error::TooLarge { what: "the number of a session's locks", got, max });
         }
@@ -125,16 +149,24 @@ impl Held {
 
     /// Returns an error if this session has lost one of its locks, because the cluster has released it.
     pub fn lost(&self, store: &Store) -> Option<Error> {
-        if self.0.is_empty() || zoo::on(Bug::LockNotFenced) {
+        if self.locks.is_empty() || zoo::on(Bug::LockNotFenced) {
             return None;
         }
-        let lost = self.0.iter().find(|(name, hold)| store.named_lock_row(name) != Some(&hold.row[..]));
-        lost.map(|(name, _)| Error::LockLost { name: name.clone() })
+
+        let is_unchanged = self.checked_at.get().is_some_and(|at| store.named_locks_stand_since(at));
+        if !is_unchanged
+            && let Some((name, _)) =
+                self.locks.iter().find(|(name, hold)| store.named_lock_row(name) != Some(&hold.row[..]))
+        {
+            return Some(Error::LockLost { name: name.clone() });
+        }
+        self.checked_at.set(Some(store.applied()));
+        None
     }
 
     /// Makes the commit of `txn` depend on the session's locks. If it has lost any of them, the commit fails.
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
-        if self.0.is_empty() || !txn.takes_part() || zoo::on(Bug::LockNotFenced) {
+        if self.locks.is_empty() || !txn.takes_part() || zoo::on(Bug::LockNotFenced) {
             return Ok(());
         }
         if self.has(READ_LOCK) && txn.has_writes() {
@@ -143,7 +175,18 @@ impl Held {
         if let Some(lost) = self.lost(store) {
             return Err(lost);
         }
-        self.0.keys().for_each(|name| txn.insist(store, name));
+
+        // The cluster releases the locks of tables in the order of their names, so the first one stands for all.
+        let mut names =
+            Vec::from_iter(self.of_functions().chain(self.beginning_with(OF_TABLE).take(1)).cloned());
+        // The log lets a write to a locked table pass only if it names that table's lock.
+        if self.has_tables() {
+            for table in txn.table_names() {
+                names.extend(Some(lock_of_table(table)).filter(|name| self.has(name)));
+                names.extend(self.beginning_with(&readers_of(table)).cloned());
+            }
+        }
+        names.iter().for_each(|name| txn.insist(store, name));
         Ok(())
     }
 }
@@ -293,7 +336,7 @@ impl Named {
                 Some(lock) if !lock.is_of(&me) => Found::Answer(Some(0)),
                 // A reset of the connection has left it to the node.
                 Some(_) if !env.vars.locks.has(name) => Found::Answer(None),
-                Some(_) if env.vars.locks.0.get(name).is_some_and(|hold| hold.times > 1) => Found::Less,
+                Some(_) if env.vars.locks.locks.get(name).is_some_and(|hold| hold.times > 1) => Found::Less,
                 Some(_) => give_back(env, &info, vec![name.clone()])?,
             },
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
@@ -367,7 +410,8 @@ impl Named {
     /// Records and returns the result, after the call's writes were committed. Returns `None` if the
     /// statement's next action gives the result.
     pub fn finish(&mut self, vars: &mut Vars, ctx: &Context<'_>) -> Result<Option<StepResult>, Error> {
-        let held = &mut vars.locks.0;
+        vars.locks.checked_at.set(None);
+        let held = &mut vars.locks.locks;
         let answer = match (std::mem::replace(&mut self.found, Found::Nothing), &self.ask) {
             (Found::Took(locks), _) => {
                 for lock in locks {

@@ -94,8 +94,7 @@ impl Session {
             }
             Err(error) => Flow::Fail(error),
             Ok(Some(op)) => {
-                let log = std::mem::take(&mut self.log);
-                job.phase = Phase::Commit { txn: Box::new(txn), log, then };
+                job.phase = Phase::Commit { txn: Box::new(txn), then };
                 Flow::Return(Progress::Order(op))
             }
             Ok(None) => self.committed(job, store, ctx, then),

@@ -1,7 +1,7 @@
 //! The part of a session that a statement can change, apart from rows.
 //!
 //! A statement runs ahead of its locks and of its commit, so an attempt can reach its end and still not count.
-//! Invariant: such an attempt leaves no trace. Undo, rerun and replay all go back through [`Vars::restore`].
+//! Invariant: such an attempt leaves no trace. Both undo and rerun go back through [`Vars::restore`].
 //! Saving the state allocates nothing outside a stored program, because its large parts are copied only on a write.
 
 use crate::function::Warning;

@@ -164,7 +164,7 @@ impl Temporary {
         let Some(txn) = self.txn() else { return };
         // A savepoint that is unknown here was set before there was a temporary table.
         let _unknown = match what {
-            Savepoint::Set(name) => txn.savepoint(name.clone()),
+            Savepoint::Set(name) => return txn.savepoint(name.clone()),
             Savepoint::Release(name) => txn.release(name).inspect_err(|_| txn.release_all()),
             Savepoint::Back(name) => {
                 txn.back_to(name).inspect_err(|_| *txn = Txn::new(Isolation::ReadCommitted))

@@ -6,9 +6,9 @@
 //! Not here: commits (`sending`).
 
 use super::action::{Action, Savepoint, Work};
+use super::memory::admit_savepoint;
 use super::vars::Vars;
 use super::{Context, Flow, Job, Session};
-use crate::contention::replay::StatementLog;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, StepResult, Store, Txn};
 
@@ -83,7 +83,6 @@ impl Session {
 
     /// Opens a transaction.
     pub(crate) fn open(&mut self, isolation: Isolation) -> &mut Txn {
-        self.log = StatementLog::default();
         self.admitted[0] = 0;
         self.txn_start = TransactionStart::Settled;
         self.txn.insert(Txn::new(isolation))
@@ -133,7 +132,6 @@ impl Session {
     }
 
     pub(super) fn savepoint(&mut self, job: &mut Job, what: Savepoint) -> Flow {
-        self.log.forget();
         if self.txn.is_none() && !self.vars.autocommit() {
             let isolation = self.vars.enter_transaction(self.vars.state.next_transaction);
             self.open(isolation);
@@ -142,7 +140,9 @@ impl Session {
         self.txn_start = TransactionStart::Settled;
 
         let done = match (&mut self.txn, &what) {
-            (Some(txn), Savepoint::Set(name)) => txn.savepoint(name.clone()),
+            (Some(txn), Savepoint::Set(name)) => {
+                admit_savepoint(txn, name, &self.vars).map(|()| txn.savepoint(name.clone()))
+            }
             (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
             (Some(txn), Savepoint::Release(name)) => txn.release(name),
             // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
@@ -151,6 +151,7 @@ impl Session {
         };
         match done {
             Ok(()) => {
+                self.admitted[0] = self.txn.as_ref().map_or(0, Txn::memory_bytes);
                 self.vars.temporary.savepoint(&what);
                 job.results.push(StepResult::Done(Done::default()));
                 Flow::Continue

@@ -391,7 +391,6 @@ impl Session {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();
             self.vars.temporary.succeeded();
-            self.log_statement(job, &working, ctx);
             return Flow::Continue;
         };
         if !matches!(working.work, Work::Named(_))

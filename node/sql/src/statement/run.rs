@@ -72,7 +72,7 @@ impl Run {
                 );
                 return refuse(1442, "HY000", message);
             }
-            if compiled.needs.session {
+            if compiled.needs.programs {
                 memory.writing.push((table.info.id, table.temporary));
             }
         }

@@ -58,8 +58,6 @@ fn of_two_that_would_leave_an_orphan_the_second_is_refused() {
                 }
                 done(&mut cluster, &mut a, first);
                 done(&mut cluster, &mut b, second);
-                // Setting a variable prevents the transaction from being replayed after the conflict.
-                done(&mut cluster, &mut b, "SET @a = 1");
                 done(&mut cluster, &mut a, "COMMIT");
                 let lost = sql(&mut cluster, &mut b, "COMMIT");
                 assert!(matches!(lost, Err(Error::Conflict { .. })), "{level}: {first}; {second}: {lost:?}");

@@ -53,7 +53,6 @@ pub struct Node {
     pub may_read: bool,
     pub cut_off: bool,
     pub galera: bool,
-    pub replays: bool,
     /// Work budget for one time slice.
     pub slice: u32,
 }
@@ -66,7 +65,6 @@ impl Node {
             may_read: true,
             cut_off: false,
             galera: false,
-            replays: false,
             slice: 1024,
         }
     }
@@ -90,15 +88,7 @@ impl Node {
     pub fn run_as(&mut self, session: &mut Session, connection: u64, now: Now) -> Progress {
         let unless = |bad: bool| if bad { Err("it is alone".to_owned()) } else { Ok(()) };
         let (may_read, may_go_on) = (unless(!self.may_read || self.cut_off), unless(self.cut_off));
-        let ctx = Context {
-            now,
-            may_read,
-            may_go_on,
-            connection,
-            galera: self.galera,
-            replays: self.replays,
-            ..context()
-        };
+        let ctx = Context { now, may_read, may_go_on, connection, galera: self.galera, ..context() };
         loop {
             let progress = session.run(&self.store, &mut self.local, &ctx, &mut { self.slice });
             if progress != Progress::Yield {

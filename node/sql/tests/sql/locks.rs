@@ -4,7 +4,6 @@
 //! next line is its answer, or `waits`. A line such as `b: ok 1` is the answer of a statement that has waited.
 //! `a times out` lets the time of that session's wait pass. A line that begins with `##` starts anew with an empty store.
 //! `! queues` turns the row queues on, `! new leader` empties them, and `! import` reloads the third node from a snapshot.
-//! `! replay` turns `sql.replay` on.
 //! With `PLAIT_GOLDEN=write`, the answers in the files are replaced.
 
 use crate::kit::*;
@@ -45,7 +44,6 @@ impl Stage {
                     node.local.queues.cluster = Member::new(std::time::Duration::from_secs(1));
                 }
             }
-            "replay" => self.cluster.nodes.iter_mut().for_each(|node| node.replays = true),
             "new leader" => self.arbiter = Arbiter::default(),
             "import" => reimport(&mut self.cluster.nodes[2]),
             other => panic!("there is no command '{other}'"),

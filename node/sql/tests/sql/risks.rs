@@ -148,16 +148,6 @@ fn a_write_after_a_stale_read_is_a_lost_update() {
 }
 
 #[test]
-fn a_replayed_transaction_is_a_conflict() {
-    let (mut cluster, mut a, mut b) = stock();
-    cluster.nodes[0].replays = true;
-    all(&mut cluster, &mut a, "BEGIN; UPDATE t SET v = v - 1 WHERE id = 1");
-    all(&mut cluster, &mut b, "UPDATE t SET v = v - 1 WHERE id = 1");
-    all(&mut cluster, &mut a, "COMMIT");
-    assert_eq!(sightings(&mut cluster), ["Conflict|shop.t||1x|0"]);
-}
-
-#[test]
 fn additions_conflict_only_between_nodes_and_on_one_row() {
     let text = |id: u8| format!("UPDATE t SET v = v - 1 WHERE id = {id}");
     for (other_node, other_id, count) in [(1, 1, 0), (2, 2, 0), (2, 1, 1)] {

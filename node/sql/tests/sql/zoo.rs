@@ -26,7 +26,6 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::CallUsesUpLevel
         | Bug::UnpublishedReleaseMissed
         | Bug::ImportForgetsDeletes
-        | Bug::ReplaySkipsStatements
         | Bug::DefinitionNotAwaited
         | Bug::HandlerTakesConflict
         | Bug::HandledStatementStays
@@ -70,7 +69,6 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         Bug::WaiterForgotten => "queues::the_second_writer_of_a_row_waits_and_then_writes",
         Bug::ParentNotCertified => "foreign::of_two_that_would_leave_an_orphan_the_second_is_refused",
         Bug::LockNotFenced => "named::who_lost_a_lock_commits_nothing_under_it",
-        Bug::ReplayBlind => "replay::who_would_be_answered_otherwise_is_refused",
         Bug::OldRowNewSchema => "layouts::old_rows_read_as_if_they_had_been_copied",
         Bug::NewRowPassedOver | Bug::WriteSeesSnapshot | Bug::GapNotLocked | Bug::MissedKeyNotCertified => {
             "locks::scripts_of_several_sessions"

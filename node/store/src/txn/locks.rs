@@ -18,6 +18,7 @@ use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
 use crate::{index, key};
 use plait_base::rare;
+use std::cmp::Reverse;
 use std::ops::Bound;
 
 /// Maximum number of deleted keys that the search for the end of a gap passes over.
@@ -138,7 +139,8 @@ pub enum Wanted {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Undone {
     InStatement,
-    ToSavepoint,
+    /// Holds the [number](Txn::last_savepoint) of the savepoint. A lower one undoes more.
+    ToSavepoint(Reverse<u64>),
 }
 
 /// The key under which an entry of a secondary index is locked.
@@ -166,6 +168,11 @@ impl Txn {
     /// Number of rows that scans of primary keys have locked as runs. A row counts once for each scan.
     pub fn rows_in_runs(&self) -> u64 {
         self.rows_in_runs[0]
+    }
+
+    /// The names of the tables in which the transaction has written or locked something.
+    pub fn table_names(&self) -> impl Iterator<Item = &str> {
+        self.tables.values().map(|part| part.info.name())
     }
 
     pub fn take_undone(&mut self) -> Option<Undone> {

@@ -1,4 +1,6 @@
 //! Savepoints of a transaction.
+//!
+//! Only the transaction's memory limits their number, so no operation on one passes over the others.
 
 use crate::conflicts::LockMode;
 use crate::error::Error;
@@ -7,15 +9,50 @@ use crate::txn::Txn;
 use crate::txn::held::{Guard, LockedKeys};
 use crate::txn::locks::{LockPurpose, Undone};
 use crate::zoo::{self, Bug};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
-/// Maximum number of savepoints in one transaction.
-const SAVEPOINTS_MAX: usize = 1_000;
+/// The memory of a savepoint, without the two copies of its name.
+const SAVEPOINT_BYTES: u64 = 192;
 
 /// A moment within a statement, to which its writes can be undone.
 #[derive(Debug, Clone, Copy)]
 pub struct Mark {
     writes: usize,
     bytes: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Savepoints {
+    /// The savepoints by their numbers, which begin at 1 and are never used again.
+    by_number: BTreeMap<u64, (String, Mark)>,
+    numbers: BTreeMap<String, u64>,
+    last_number: u64,
+    bytes: u64,
+}
+
+impl Savepoints {
+    pub fn is_empty(&self) -> bool {
+        self.by_number.is_empty()
+    }
+
+    fn number(&self, name: &str) -> Result<u64, Error> {
+        self.numbers.get(name).copied().ok_or_else(|| Txn::no_savepoint(name))
+    }
+
+    fn push(&mut self, name: String, mark: Mark) {
+        self.last_number += 1;
+        self.bytes += Txn::savepoint_bytes(&name);
+        self.numbers.insert(name.clone(), self.last_number);
+        self.by_number.insert(self.last_number, (name, mark));
+    }
+
+    fn remove(&mut self, numbers: impl std::ops::RangeBounds<u64>) {
+        for (_, (name, _)) in self.by_number.extract_if(numbers, |_, _| true) {
+            self.bytes -= Txn::savepoint_bytes(&name);
+            self.numbers.remove(&name);
+        }
+    }
 }
 
 impl Txn {
@@ -37,8 +74,11 @@ impl Txn {
         self.tables.remove(&table);
         self.held.remove(|keys, _| keys.space.0 == table);
 
-        for (_, length, _) in &mut self.savepoints {
-            *length = self.undo[..*length].iter().filter(|(other, ..)| *other != table).count();
+        let (mut passed, mut kept) = (0, 0);
+        for (_, mark) in self.savepoints.by_number.values_mut() {
+            kept += self.undo[passed..mark.writes].iter().filter(|(other, ..)| *other != table).count();
+            passed = mark.writes;
+            mark.writes = kept;
         }
         for (_, key, before) in self.undo.extract_if(.., |(other, ..)| *other == table) {
             self.undo_bytes -= before.map_or(0, |row| super::write::written_bytes(&key, row.as_deref()));
@@ -47,43 +87,55 @@ impl Txn {
     }
 
     /// Sets a savepoint for [`back_to`](Txn::back_to). Replaces any savepoint with the same name.
-    pub fn savepoint(&mut self, name: String) -> Result<(), Error> {
-        self.savepoints.retain(|(other, ..)| *other != name);
-        if self.savepoints.len() == SAVEPOINTS_MAX {
-            let (got, max) = (SAVEPOINTS_MAX as u64 + 1, SAVEPOINTS_MAX as u64);
-            return Err(Error::TooLarge { what: "the number of savepoints", got, max });
+    pub fn savepoint(&mut self, name: String) {
+        if let Ok(number) = self.savepoints.number(&name) {
+            self.savepoints.remove(number..=number);
         }
         // Nothing before the first savepoint can be undone any more.
         if self.savepoints.is_empty() {
             self.clear_undo();
         }
-        self.savepoints.push((name, self.undo.len(), self.bytes));
-        Ok(())
+        self.savepoints.push(name, self.here());
+    }
+
+    /// The memory that a savepoint with this name takes.
+    pub fn savepoint_bytes(name: &str) -> u64 {
+        SAVEPOINT_BYTES + 2 * name.len() as u64
+    }
+
+    /// The memory of all savepoints.
+    pub(crate) fn savepoints_bytes(&self) -> u64 {
+        self.savepoints.bytes
+    }
+
+    /// The number of the last savepoint that was set, even if that is gone; 0 if none was set.
+    pub fn last_savepoint(&self) -> u64 {
+        self.savepoints.last_number
     }
 
     /// Undoes all writes since a savepoint. Keeps that savepoint and removes all later ones.
     pub fn back_to(&mut self, name: &str) -> Result<(), Error> {
-        let at = self.savepoints.iter().position(|(other, ..)| other == name);
-        let at = at.ok_or_else(|| Txn::no_savepoint(name))?;
-        self.savepoints.truncate(at + 1);
-        let (_, length, bytes) = self.savepoints[at];
-        self.remember_undone(length);
-        self.undo_to(length, bytes);
-        self.undone = Some(Undone::ToSavepoint);
+        let number = self.savepoints.number(name)?;
+        self.savepoints.remove(number + 1..);
+
+        let (_, mark) = self.savepoints.by_number[&number];
+        self.remember_undone(mark.writes);
+        self.undo_to(mark.writes, mark.bytes);
+        self.undone = self.undone.max(Some(Undone::ToSavepoint(Reverse(number))));
         self.unlocked.has_read_catalogue |= zoo::on(Bug::SnapshotStuckBeforeLock);
         Ok(())
     }
 
     /// Removes the named savepoint and all later savepoints. No writes are undone.
     pub fn release(&mut self, name: &str) -> Result<(), Error> {
-        let at = self.savepoints.iter().position(|(other, ..)| other == name);
-        self.savepoints.truncate(at.ok_or_else(|| Txn::no_savepoint(name))?);
+        let number = self.savepoints.number(name)?;
+        self.savepoints.remove(number..);
         Ok(())
     }
 
     /// Removes all savepoints. No writes are undone.
     pub fn release_all(&mut self) {
-        self.savepoints.clear();
+        self.savepoints.remove(..);
     }
 
     pub fn no_savepoint(name: &str) -> Error {

@@ -65,7 +65,7 @@ pub struct Generator {
     /// The share of the commands that change a definition or a setting.
     pub definitions_per_mille: u64,
     pub has_check: bool,
-    /// True if transactions only write, so that a node may replay them at COMMIT.
+    /// True if transactions only write, often between savepoints.
     has_blind_transactions: bool,
     /// True if most statements use one row. A conflict then seldom hides behind another one.
     is_narrow: bool,

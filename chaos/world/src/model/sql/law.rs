@@ -73,9 +73,7 @@ impl SqlModel {
         answer: &Answer,
     ) -> Result<(), String> {
         let isolation = session.open.as_ref().map_or(session.mode, |it| it.mode).isolation;
-        // A replay takes the locks of writes again.
-        let may_be_replayed = self.limits.replay && session.open.is_some() && statement.writes();
-        if statement.table != TEMPORARY && !may_be_replayed {
+        if statement.table != TEMPORARY {
             let has_gaps = isolation != Isolation::ReadCommitted;
             self.law.granted(connection, grant(statement, answer, has_gaps));
         }

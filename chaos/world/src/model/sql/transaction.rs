@@ -213,20 +213,11 @@ impl Transaction {
         (oldest..=last).flat_map(run_with).collect()
     }
 
-    /// Like `executions`, at a COMMIT. A node may then have run a transaction again that has shown no rows.
-    pub fn final_executions(&self, history: &[State]) -> BTreeSet<Execution> {
-        let mut replayed = self.clone();
-        if self.statements.iter().all(|it| it.statement.writes()) {
-            replayed.statements.iter_mut().for_each(|it| it.newest = usize::MAX);
-        }
-        replayed.executions(history)
-    }
-
     /// The states that a commit on top of `current` may give, each with the answer of the last statement.
     pub fn commits(&self, history: &[State], current: &State) -> Vec<(State, Option<Answer>)> {
         let mut executions = self.run(|_| std::slice::from_ref(current));
         if self.mode.isolation != Isolation::Serializable {
-            executions.extend(self.final_executions(history));
+            executions.extend(self.executions(history));
         }
         executions.into_iter().filter_map(|it| Some((it.commit(current)?, it.answer))).collect()
     }

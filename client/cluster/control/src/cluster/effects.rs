@@ -12,7 +12,7 @@ use plait_proto::doors::{CACHE_FRONT, SQL_FRONT};
 use std::path::Path;
 
 /// Keys that count only while another key has, or lacks, a value: the key, the other key, and the value that takes its effect.
-const DEPENDENT: [(&str, &str, &str); 10] = [
+const DEPENDENT: [(&str, &str, &str); 9] = [
     (ADVERTISE_HOST, LISTEN_ADDRESS, "127.0.0.1"),
     ("advertise_ports", LISTEN_ADDRESS, "127.0.0.1"),
     (CACHE_PASSWORD, "cache.auth", "false"),
@@ -22,7 +22,6 @@ const DEPENDENT: [(&str, &str, &str); 10] = [
     ("files.classic", "files.mount", "false"),
     ("read", "galera_compat", "true"),
     ("sql.innodb_snapshot_isolation", "galera_compat", "true"),
-    ("sql.replay", "galera_compat", "true"),
 ];
 
 /// `false` is how [`value_of`] spells `off`.

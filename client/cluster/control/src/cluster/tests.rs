@@ -181,3 +181,14 @@ fn a_setting_below_the_users_makes_no_user() {
     }
     settings(&cluster("\"sql.users.power\" = \"b\"\n"), &keys(), &[], &|_| None).expect("it is meant");
 }
+
+#[test]
+fn a_retired_setting_passes_in_the_file_and_is_refused_as_a_flag() {
+    for line in ["\"sql.replay\" = \"on\"\n", "sql.replay = true\n"] {
+        let all = settings(&cluster(line), &keys(), &["sql.replay=off".into()], &|_| None).expect("it opens");
+        assert!(all.iter().all(|setting| setting.key != "sql.replay"));
+    }
+
+    let fail = settings(&cluster(""), &keys(), &["sql.replay=on".into()], &|_| None).expect_err("it is gone");
+    assert_eq!((fail.code, fail.why.as_str()), (Code::Usage, retired::SQL_REPLAY.why));
+}

@@ -69,10 +69,6 @@ pub fn outlook(accounts: &[Account]) -> String {
         let why = "With sql.innodb_snapshot_isolation=off, one transaction can overwrite another's acknowledged update.";
         sentences.push(why.to_owned());
     }
-    if statuses(accounts).any(|it| it.replays) {
-        sentences
-            .push("With sql.replay=on, two transactions that hold the same lock can both commit.".to_owned());
-    }
     sentences.join(" ")
 }
 
@@ -128,8 +124,6 @@ pub fn mode(accounts: &[Account]) -> &'static str {
         "read=local"
     } else if statuses(accounts).any(|it| it.cache_classic) {
         "cache.classic"
-    } else if statuses(accounts).any(|it| it.replays) {
-        "sql.replay"
     } else {
         "default"
     }

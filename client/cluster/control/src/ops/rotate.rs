@@ -23,11 +23,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The keys in which running nodes may differ, besides those that begin with `host.`.
-const OWN_KEYS: [&str; 8] = [
+const OWN_KEYS: [&str; 7] = [
     "cache.memory_bytes_max",
     "sql.innodb_snapshot_isolation",
     "sql.memory_bytes_max",
-    "sql.replay",
     "files.classic",
     "galera_compat",
     "log",
@@ -157,6 +156,7 @@ impl<'a> Rotation<'a> {
         let (cluster, before) = (Cluster::load(&ctx.place)?, Progress::of(&ctx.place)?.unwrap_or_default());
         let mut flags: Vec<String> =
             before.settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        cluster::drop_retired(ctx, &mut flags);
         if let Some(size) = options.size {
             flags.extend(size.settings(size::memory_bytes()?, size::cores()));
         }

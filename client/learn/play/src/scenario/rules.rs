@@ -37,6 +37,10 @@ impl Rules {
         let refuse = |why: String| Fail::usage(format!("the simulator can't set {text}"), why);
         let (key, value) = text.split_once('=').map_or((text, ""), |(key, value)| (key.trim(), value.trim()));
 
+        if let Some(setting) = plait_base::retired::turned_on(text) {
+            return Err(Fail::usage(setting.refusal(), setting.why).next(setting.next));
+        }
+
         // `galera_compat` overrides the node's default for this variable, so the sessions get it themselves.
         let variable = match CONFIGURED_GLOBALS.iter().find(|(_, own)| *own == key) {
             Some((variable, _)) => Some(*variable),

@@ -7,8 +7,9 @@
 use super::ranges::RangeSet;
 use plait_base::rare::{self, Site};
 use plait_store::key::{self, Key};
-use plait_store::txn::locks::{KeyRange, KeySpace};
+use plait_store::txn::locks::{KeyRange, KeySpace, Undone};
 use plait_store::{LockMode, TableId};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of keys and ranges that one transaction holds. It still waits for further ones, but does not keep them,
@@ -37,12 +38,29 @@ struct Ranges {
 
 #[derive(Debug, Default)]
 struct Holder {
-    /// Its keys, in the order in which it got them. Those from `statement` on belong to the current statement.
+    /// Its keys, except those of inserts.
     keys: Vec<(KeySpace, Key, LockMode)>,
+    /// The locks of its inserts, in the order in which it got them. Those from `statement` on belong to the current statement.
+    inserts: Vec<InsertLock>,
     statement: usize,
     /// The indexes in which it has ranges, and the number of those ranges.
     spaces: Vec<KeySpace>,
     ranges: usize,
+}
+
+#[derive(Debug)]
+struct InsertLock {
+    space: KeySpace,
+    key: Key,
+    /// The number of the last savepoint before the insert. It is set when the statement ends.
+    savepoint: u64,
+}
+
+impl Holder {
+    fn all_keys(&self) -> impl Iterator<Item = (KeySpace, &Key, LockMode)> + Clone {
+        let inserts = self.inserts.iter().map(|it| (it.space, &it.key, LockMode::Insert));
+        self.keys.iter().map(|(space, key, mode)| (*space, key, *mode)).chain(inserts)
+    }
 }
 
 impl Ranges {
@@ -155,7 +173,7 @@ impl Granted {
     /// Returns whether a session may keep another lock in this table.
     fn has_room(&mut self, me: u64, table: TableId) -> bool {
         let holder = self.holders.entry(me).or_default();
-        let count = holder.keys.len() + holder.ranges;
+        let count = holder.keys.len() + holder.inserts.len() + holder.ranges;
         let is_full = count >= rare::size("locks of a node", LOCKS_MAX) || rare::forced(Site::RowLockNotKept);
         if is_full {
             self.incomplete.insert((table, me));
@@ -168,7 +186,11 @@ impl Granted {
         let is_kept = mode.is_of_table()
             || !self.ranges.get(&(space, me)).is_some_and(is_in_run) && self.has_room(me, space.0);
         if is_kept && self.keys.insert((space, key.clone(), me, mode)) {
-            self.holders.entry(me).or_default().keys.push((space, key, mode));
+            let holder = self.holders.entry(me).or_default();
+            match mode {
+                LockMode::Insert => holder.inserts.push(InsertLock { space, key, savepoint: 0 }),
+                _ => holder.keys.push((space, key, mode)),
+            }
         }
     }
 
@@ -206,19 +228,29 @@ impl Granted {
         self.add_range(me, space, keys, LockMode::Gap);
     }
 
-    /// Removes the session's locks for inserts that are gone: of the whole transaction, or only of its current statement.
-    pub fn drop_inserts(&mut self, me: u64, whole: bool, is_there: impl Fn(KeySpace, &[u8]) -> bool) {
+    /// Removes the session's locks for inserts that are gone. It looks only at the inserts that may have been undone.
+    pub fn drop_inserts(&mut self, me: u64, undone: Undone, is_there: impl Fn(KeySpace, &[u8]) -> bool) {
         let Some(holder) = self.holders.get_mut(&me) else { return };
-        let from = if whole { 0 } else { holder.statement };
-        let is_gone =
-            |lock: &mut (KeySpace, Key, LockMode)| lock.2 == LockMode::Insert && !is_there(lock.0, &lock.1);
-        for (space, key, mode) in holder.keys.extract_if(from.., is_gone) {
-            self.keys.remove(&(space, key, me, mode));
+        let from = match undone {
+            Undone::InStatement => holder.statement,
+            Undone::ToSavepoint(Reverse(number)) => {
+                holder.inserts[..holder.statement].partition_point(|it| it.savepoint < number)
+            }
+        };
+
+        for InsertLock { space, key, .. } in
+            holder.inserts.extract_if(from.., |it| !is_there(it.space, &it.key))
+        {
+            self.keys.remove(&(space, key, me, LockMode::Insert));
         }
+        holder.statement = holder.statement.min(holder.inserts.len());
     }
 
-    pub fn end_statement(&mut self, me: u64) {
-        self.holders.get_mut(&me).into_iter().for_each(|holder| holder.statement = holder.keys.len());
+    /// `savepoint` is the number of the last savepoint before the statement.
+    pub fn end_statement(&mut self, me: u64, savepoint: u64) {
+        let Some(holder) = self.holders.get_mut(&me) else { return };
+        holder.inserts[holder.statement..].iter_mut().for_each(|it| it.savepoint = savepoint);
+        holder.statement = holder.inserts.len();
     }
 
     /// Removes all locks of a session. Returns whether it may have had any.
@@ -227,6 +259,9 @@ impl Granted {
         self.incomplete.retain(|(_, session)| *session != me);
         for (space, key, mode) in holder.keys {
             self.keys.remove(&(space, key, me, mode));
+        }
+        for InsertLock { space, key, .. } in holder.inserts {
+            self.keys.remove(&(space, key, me, LockMode::Insert));
         }
         for space in holder.spaces {
             self.ranges.remove(&(space, me));
@@ -237,9 +272,8 @@ impl Granted {
     /// The numbers of a session's locks, and of the rows that it has locked one by one.
     pub fn count(&self, me: u64) -> (usize, usize) {
         let Some(holder) = self.holders.get(&me) else { return (0, 0) };
-        let keys = holder.keys.iter().filter(|it| !it.2.is_of_table());
-        let rows: BTreeSet<_> =
-            keys.clone().filter(|it| it.0.1.is_none()).map(|it| (it.0.0, &it.1)).collect();
+        let keys = holder.all_keys().filter(|it| !it.2.is_of_table());
+        let rows: BTreeSet<_> = keys.clone().filter(|it| it.0.1.is_none()).map(|it| (it.0.0, it.1)).collect();
         (keys.count() + holder.ranges, rows.len())
     }
 

@@ -115,3 +115,23 @@ fn a_scan_that_waits_keeps_what_it_has_passed() {
         }
     }
 }
+
+#[test]
+fn a_rollback_to_a_savepoint_looks_only_at_the_later_inserts() {
+    use plait_store::txn::locks::Undone;
+
+    let mut granted = Granted::default();
+    let key = |number: u64| Key::from(&number.to_be_bytes()[..]);
+    for savepoint in 0..1000 {
+        granted.add_key(1, (T, None), key(savepoint), Insert);
+        granted.end_statement(1, savepoint);
+    }
+
+    let looks = std::cell::Cell::new(0);
+    granted.drop_inserts(1, Undone::ToSavepoint(std::cmp::Reverse(997)), |_, _| {
+        looks.update(|looks| looks + 1);
+        false
+    });
+    assert_eq!(looks.get(), 3);
+    assert!(granted.has(1, (T, None), &key(996), Insert) && !granted.has(1, (T, None), &key(997), Insert));
+}

@@ -66,3 +66,32 @@ fn depth_is_bounded_before_the_stack_is() {
         let _ = parse(format!("SELECT a{}", chain.repeat(20_000)));
     }
 }
+
+#[test]
+fn deep_nesting_is_refused_before_it_is_parsed() {
+    let code =
+        |sql: String| statements(&sql, Modes::default()).unwrap()[0].parser().err().map(|it| it.code().0);
+
+    for open in ["(", "(SELECT ", "(SELECT * FROM ", "1 IN (SELECT ", "EXISTS (SELECT ", "f(", "(t JOIN "] {
+        assert_eq!(code(format!("SELECT {}", open.repeat(PARENTHESES_MAX + 1))), Some(1105), "{open}");
+    }
+    for join in
+        ["JOIN t ", "LEFT JOIN t ", "STRAIGHT_JOIN t ", "JOIN select ", "JOIN (SELECT 1 UNION SELECT 1) t "]
+    {
+        assert_eq!(code(format!("SELECT * FROM t {}", join.repeat(JOINS_MAX + 1))), Some(1116), "{join}");
+    }
+
+    // The deepest joins fit on a small stack, and those of a UNION's queries do not add up.
+    parse(format!("SELECT * FROM t {}{}", "JOIN t ".repeat(JOINS_MAX), "ON 1 ".repeat(JOINS_MAX))).unwrap();
+    parse(vec!["SELECT * FROM t JOIN u JOIN v"; JOINS_MAX].join(" UNION ALL ")).unwrap();
+}
+
+#[test]
+fn items_of_nested_queries_are_named_too() {
+    let texts = parse("SELECT 'üüüüüüüüüüüüüüüüüüüüüüüüüüüüüüüü', (SELECT 'é' + 1), t.select + 2".into())
+        .unwrap()
+        .texts;
+    assert_eq!(texts.len(), 2);
+    assert_eq!(texts[0].1[1..], ["(SELECT 'é' + 1)", "t.select + 2"]);
+    assert_eq!(texts[1].1, ["'é' + 1"]);
+}

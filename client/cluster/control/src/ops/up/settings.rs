@@ -13,6 +13,7 @@ use crate::real::Service;
 use crate::real::choice::Choice;
 use crate::service::resp;
 use crate::slot::Slot;
+use plait_base::retired;
 use plait_library::resp::Answer;
 use plait_proto::doors::CACHE_FRONT;
 use std::collections::BTreeMap;
@@ -48,6 +49,8 @@ impl Changes<'_> {
         let mut set = options.set.clone();
         let choice = Choice::take(&mut set)?;
         set.retain(|flag| !flag.starts_with("owner="));
+        // A retired setting is off already. `read_flags` refuses to turn it on.
+        set.retain(|flag| retired::named(flag).is_none() || retired::turned_on(flag).is_some());
         set.extend(options.timing_scale.map(|scale| format!("timing_scale={scale}")));
         Ok(Changes { options, set, choice })
     }
@@ -91,7 +94,7 @@ impl Changes<'_> {
         // Without its line, a key may have another value than in a new cluster.
         let new = Cluster::new(cluster.base)?;
 
-        for key in &self.options.unset {
+        for key in self.options.unset.iter().filter(|key| retired::named(key).is_none()) {
             let is_stored = cluster.rest.contains_key(key);
             if ["nodes", cluster::REAL].contains(&&**key) || self.keys().any(|set| set == key) {
                 let why = "it is fixed when a cluster is made, or this command also sets it";
@@ -140,6 +143,13 @@ impl Changes<'_> {
         let variable = variable(place);
         let given = cluster::read_flags(&keys, &self.set)?;
 
+        // The line of a retired setting is removed, so its note comes once.
+        for setting in retired::SETTINGS {
+            if cluster.rest.contains_key(setting.key) || variable(&cluster::variable(setting.key)).is_some() {
+                ctx.note(&setting.note());
+                cluster.forget(setting.key);
+            }
+        }
         self.take_back(ctx, cluster, &keys)?;
         if let Some(password) = variable(exposure::PASSWORD_VARIABLE).filter(|_| !is_running) {
             exposure::set_password(cluster, &password);
