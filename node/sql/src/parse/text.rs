@@ -25,7 +25,8 @@ pub const NESTING_MAX: usize = 60;
 /// Parentheses beyond this depth are refused before any other pass reads them. The parser does not count all of them as nesting.
 const PARENTHESES_MAX: usize = 4 * NESTING_MAX;
 /// Maximum number of joins in a query and in those around it. The parser recurses for each join whose ON comes later.
-const JOINS_MAX: usize = 300;
+/// Each of those takes about 7 KiB of the stack.
+const JOINS_MAX: usize = 128;
 
 static DIALECT: MySql = MySql::new();
 
