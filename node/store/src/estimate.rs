@@ -62,6 +62,11 @@ impl Store {
         self.tables.get(&info.id).filter(|table| table.info().schema_version == info.schema_version)
     }
 
+    /// A table, if it still has so many indexes. An ALTER that is not published yet may have dropped the one that a planner sees.
+    pub(crate) fn table_with_index(&self, id: TableId, index: Option<usize>) -> Option<&Table> {
+        self.tables.get(&id).filter(|table| index.is_none_or(|at| at < table.indexes.len()))
+    }
+
     /// The keys and newest versions of some rows from all over a table.
     pub fn sample(&self, info: &TableInfo) -> Vec<(&[u8], Cow<'_, [u8]>)> {
         let Some(table) = self.table_as(info) else { return Vec::new() };
@@ -96,7 +101,7 @@ impl Store {
     /// The average number of rows that share a value in the first `parts` columns of a key. `index` is the position of a
     /// secondary key; `None` means the primary key. Rows with NULL in the first column are left out.
     pub fn rows_per_value(&self, id: TableId, index: Option<usize>, parts: usize) -> f64 {
-        let Some(table) = self.tables.get(&id) else { return 1.0 };
+        let Some(table) = self.table_with_index(id, index) else { return 1.0 };
         let from = |key: &[u8]| table.keys_from(index, key);
         let length = |entry: &[u8]| key::length(entry, parts).unwrap_or(entry.len());
         let mut start = key::past(&key::encode(&[Value::Null]));

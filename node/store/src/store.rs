@@ -243,7 +243,7 @@ impl Store {
         to: Option<&[u8]>,
         max: usize,
     ) -> usize {
-        let Some(table) = self.tables.get(&id) else { return 0 };
+        let Some(table) = self.table_with_index(id, index) else { return 0 };
         let span = (Bound::Included(from), to.map_or(Bound::Unbounded, Bound::Excluded));
         table.keys(index).count(span, max)
     }

@@ -206,3 +206,13 @@ proptest! {
         prop_assert!(whole.windows(2).all(|pair| pair[0] == pair[1]));
     }
 }
+
+#[test]
+fn an_index_that_is_gone_can_still_be_estimated() {
+    let cluster = Cluster::with(&[pairs("t")]);
+    let store = &cluster.nodes[0].store;
+    let id = store.table("t", store.applied()).expect("it was created").id;
+
+    assert_eq!(store.keys_about(id, Some(0), &[], None, usize::MAX), 0);
+    assert_eq!(store.rows_per_value(id, Some(0), 1), 1.0);
+}
