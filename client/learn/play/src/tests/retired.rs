@@ -12,7 +12,7 @@ fn a_link_with_the_command_goes_on() {
     let result = learner.command("up --set sql.replay=on --set galera_compat=on").to_string();
 
     assert_eq!(result.matches(&SQL_REPLAY.note()).count(), 1, "{result}");
-    assert_eq!(learner.frame["whole"]["mode"], "galera_compat");
+    assert_eq!(learner.frame["whole"]["cluster"]["mode"], "galera_compat");
 }
 
 #[test]

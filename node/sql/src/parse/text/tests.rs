@@ -72,7 +72,7 @@ fn deep_nesting_is_refused_before_it_is_parsed() {
     let code =
         |sql: String| statements(&sql, Modes::default()).unwrap()[0].parser().err().map(|it| it.code().0);
 
-    for open in ["(", "(SELECT ", "(SELECT * FROM ", "1 IN (SELECT ", "EXISTS (SELECT ", "f(", "(t JOIN "] {
+    for open in ["(", "(SELECT ", "(SELECT * FROM ", "1 IN (SELECT ", "EXISTS (SELECT ", "f("] {
         assert_eq!(code(format!("SELECT {}", open.repeat(PARENTHESES_MAX + 1))), Some(1105), "{open}");
     }
     for join in
