@@ -45,8 +45,10 @@ pub(crate) fn admit_growth(budget: &Budget, grows: impl FnOnce() -> bool) -> Res
 /// Fails if a further savepoint would make the transaction too large.
 pub(super) fn admit_savepoint(txn: &Txn, name: &str, vars: &Vars) -> Result<(), Error> {
     let budget = vars.held.budget();
-    let bytes = txn.memory_bytes() + Txn::savepoint_bytes(name);
-    if bytes <= budget.modest_bytes() || bytes <= budget.part(TRANSACTION_PARTS) && budget.admits(bytes / 2) {
+    let more = Txn::savepoint_bytes(name);
+    // The writes were admitted before, so a passing shortage refuses only a transaction with very many savepoints.
+    let is_within_share = txn.memory_bytes() + more <= budget.part(TRANSACTION_PARTS);
+    if is_within_share && budget.admits(txn.savepoints_bytes() + more) {
         return Ok(());
     }
 

@@ -104,7 +104,7 @@ impl Txn {
     }
 
     /// The memory of all savepoints.
-    pub(crate) fn savepoints_bytes(&self) -> u64 {
+    pub fn savepoints_bytes(&self) -> u64 {
         self.savepoints.bytes
     }
 
