@@ -13,6 +13,7 @@ pub(crate) mod eval;
 mod flow;
 mod group;
 pub(crate) mod held;
+mod imitated;
 mod list;
 pub(crate) mod locking;
 mod lookup;

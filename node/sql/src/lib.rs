@@ -44,10 +44,11 @@ pub use local::{Local, LocalCopy};
 pub use parse::delimited::{File, WantedFile};
 pub use parse::text::{EXPR_DEPTH_MAX, TREE_DEPTH_MAX};
 pub use plait_store::memory::{self, Capacity, Usage};
-pub use plait_store::txn::{Access, AccessKind};
+pub use plait_store::txn::{Access, AccessKind, locks};
 pub use plait_store::{
     Cell, Charset, Check, Collation, Column, ColumnHead, ColumnType, Done, Error, ForeignKey, Form, IndexDef,
-    IndexPart, Isolation, Members, Referential, RowList, Rows, Settings, Stamp, StepResult, TableDef, Value,
+    IndexPart, Isolation, LockMode, Members, Referential, RowList, Rows, Settings, Stamp, StepResult,
+    TableDef, Value,
 };
 pub use request::{
     Change, Client, ClientProgram, OUT_PARAMETERS, PART_BYTES, Param, Patience, Prepared, Reply, Request,
@@ -59,5 +60,6 @@ pub use session::globals::{CONFIGURED_GLOBALS, Globals};
 pub use session::kill::Kill;
 pub use session::named::READ_LOCK;
 pub use session::sending::PIECE_BYTES;
+pub use session::steering::{Imitation, Remark, Steering};
 pub use session::{Context, Progress, RETRIES_MAX, Session};
 pub use users::logins::Login;

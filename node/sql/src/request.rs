@@ -172,6 +172,8 @@ pub struct Client {
     pub tls: Option<(&'static str, String)>,
     /// Records or dictates the session's ids, times and random values. Only the simulator sets it.
     pub draws: Option<crate::DrawLog>,
+    /// Only the simulator sets it.
+    pub steering: crate::Steering,
 }
 
 /// The character sets in which a client writes and reads.

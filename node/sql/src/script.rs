@@ -60,6 +60,8 @@ pub(crate) enum Control {
     },
     Call(Box<Interpreter>),
     Fail(Error),
+    /// Lets other sessions come before the next statement of a procedure. The session does this one itself.
+    Pause,
 }
 
 /// The purpose of the request.
@@ -116,7 +118,10 @@ impl Script {
     ) -> Option<Result<Action, Error>> {
         loop {
             match self.actions.pop_front() {
-                Some(Action::Script(Control::Call(interpreter))) => self.call = Some((interpreter, false)),
+                Some(Action::Script(Control::Call(interpreter))) => {
+                    vars.steered.is_noticeable = false;
+                    self.call = Some((interpreter, false));
+                }
                 Some(Action::Script(Control::Fail(error))) => return Some(Err(error)),
                 Some(Action::Script(Control::Quietly(action))) => {
                     self.quiet = true;
@@ -217,6 +222,14 @@ impl Script {
             let done = StepResult::Done(Done { affected: vars.state.row_count as u64, ..Done::default() });
             return Ok(outs.into_iter().chain([done]).map(Action::Answer).collect());
         }
+        if vars.take_pause() {
+            self.sets_row_count = false;
+            return Ok(vec![Action::Script(Control::Pause)]);
+        }
+        if let Next::Run(parsed) = &next {
+            vars.steered.plans(&parsed.syntax.what);
+        }
+
         interpreter.exchange(vars);
         *running = true;
         vars.counts.called += 1;

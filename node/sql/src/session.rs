@@ -26,6 +26,7 @@ mod observed;
 pub(crate) mod sending;
 pub(crate) mod settings;
 pub(crate) mod state;
+pub(crate) mod steering;
 pub(crate) mod steps;
 pub(crate) mod system;
 pub(crate) mod temporary;
@@ -485,7 +486,10 @@ impl Session {
         if between && job.fills_part(self.vars.client.part_bytes) {
             return self.part(job, Rest::Results);
         }
-        let action = job.next(&mut self.vars, local, ctx);
+        let mut action = job.next(&mut self.vars, local, ctx);
+        if let Some(flow) = self.pause(job, &mut action) {
+            return flow;
+        }
         let mut gaps = Vec::new();
         // Any other action may commit the open transaction.
         if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)

@@ -63,6 +63,10 @@ impl Statement {
         Action::Aside(Work::Sql(Box::new(Statement::new(Task::Prepare(Box::new(prepare))))))
     }
 
+    pub fn is_snapshot(&self) -> bool {
+        matches!(self.task, Task::Snapshot)
+    }
+
     pub fn is_select(&self) -> bool {
         matches!(&self.task, Task::Rows(parsed) if matches!(parsed.syntax.what, What::Select(..)))
     }
@@ -175,6 +179,8 @@ impl Statement {
 
 /// The action for a statement of a client.
 pub(crate) fn start(parsed: Arc<Parsed>, vars: &mut Vars, ctx: &Context<'_>) -> Result<Action, Error> {
+    vars.steered.plans(&parsed.syntax.what);
+
     // A statement without tables needs no snapshot, so it also works on a node that is cut off. It is bound before the
     // warnings are cleared, and can read the last statement's `@@warning_count`.
     let alone = parsed

@@ -25,6 +25,7 @@ mod extend;
 mod foreign;
 mod guards;
 mod held;
+mod imitated;
 mod keys;
 mod locking;
 pub mod locks;
@@ -89,6 +90,9 @@ pub struct Txn {
     /// `None` unless the caller has asked for this list.
     accesses: Option<Box<AccessList>>,
     wait_points: Vec<WaitPoint>,
+    /// True if it takes MySQL's locks where those differ from MariaDB's. Only `plait test` sets it.
+    pub locks_as_mysql: bool,
+    inserted_keys: Vec<imitated::InsertedKey>,
     /// True once it has locked a row exclusively that met a statement's conditions: now, and at the start of the statement.
     is_firm: bool,
     is_firm_at_mark: bool,
@@ -190,6 +194,8 @@ impl Txn {
             held: HeldLocks::default(),
             accesses: None,
             wait_points: Vec::new(),
+            locks_as_mysql: false,
+            inserted_keys: Vec::new(),
             is_firm: false,
             is_firm_at_mark: false,
             was_firm: false,

@@ -149,7 +149,14 @@ impl Connection {
     }
 
     pub async fn sql(&self, hand: &Hand, text: &str) -> Res<Result<plait_sql::Reply, plait_sql::Error>> {
-        let request = plait_sql::Request::Sql { text: text.to_owned(), multi: true };
+        self.ask_sql(hand, plait_sql::Request::Sql { text: text.to_owned(), multi: true }).await
+    }
+
+    pub async fn ask_sql(
+        &self,
+        hand: &Hand,
+        request: plait_sql::Request,
+    ) -> Res<Result<plait_sql::Reply, plait_sql::Error>> {
         let reply = self.ask(hand, Request::Store(request)).await.map(Reply::into_sql);
         let (outcome, has_written) = match &reply {
             Ok(Ok(reply)) => (Outcome::Yes, reply.seqno.is_some()),

@@ -7,9 +7,9 @@ mod link;
 mod rules;
 
 pub use driver::{Draws, Simulated};
-pub use link::Footprint;
-pub use plait_sql::{Access, AccessKind, Drawn};
-pub use rules::RARE_PATHS;
+pub use link::{Footprint, StepTrace};
+pub use plait_sql::{Access, AccessKind, Drawn, LockMode, Remark, locks};
+pub use rules::{RARE_PATHS, VICTIM};
 
 use crate::game::{Game, Stop};
 use crate::run::{Run, Setup};
@@ -45,6 +45,8 @@ pub struct Recording {
     pub draws: Draws,
     /// The sessions that may have committed something, to judge by their answers.
     pub committers: BTreeSet<String>,
+    /// The sessions' steps of SQL, in the order of their answers.
+    pub traces: Vec<StepTrace>,
     pub simulated_time: Duration,
     /// The invariant of the simulator that has ended the run.
     pub violation: Option<String>,
@@ -63,6 +65,7 @@ impl Drop for Recorder {
         recording.data = self.runner.data.take();
         recording.draws = std::mem::take(&mut self.runner.driver.draws);
         recording.committers = self.runner.driver.committers();
+        recording.traces = self.runner.driver.take_traces();
     }
 }
 
@@ -87,6 +90,8 @@ impl Simulator {
             rules.set(text)?;
         }
 
+        rules.steering.lists_locks = scenario.forbids_deadlocks();
+
         let options = Options { bug: zoo::world_bug(bug), ..Options::default() };
         Ok(Simulator { rules, options, image: None, shift_us: 0 })
     }
@@ -103,8 +108,8 @@ impl Simulator {
 
     /// Makes the task that waits until the cluster serves.
     pub(crate) fn starter(&self, draws: Draws) -> impl AsyncFnOnce(Hand) -> Runner<Simulated> + use<> {
-        let (like, globals, image) = (self.rules.like, self.rules.globals.clone(), self.image.clone());
-        async move |hand| Runner::new(Simulated::start(hand, draws, like, globals, image).await)
+        let (rules, image) = (self.rules.clone(), self.image.clone());
+        async move |hand| Runner::new(Simulated::start(hand, draws, rules, image).await)
     }
 
     /// Lets `work` drive a cluster whose sessions get these draws. Its result is `None` after a violation.

@@ -20,6 +20,8 @@ pub enum Answer {
     Disconnected,
     /// No answer has come yet.
     Waits,
+    /// The step's procedure has stopped between two statements, until its session sends `CONTINUE`.
+    Pauses,
     /// The step was not sent, because its session has stopped.
     Skipped,
 }
@@ -176,6 +178,7 @@ impl fmt::Display for Answer {
             Answer::Unknown => f.write_str("unknown"),
             Answer::Disconnected => f.write_str("disconnected"),
             Answer::Waits => f.write_str("waits"),
+            Answer::Pauses => f.write_str("pauses"),
             Answer::Skipped => f.write_str("skipped"),
         }
     }

@@ -39,7 +39,14 @@ pub enum FileCall {
     RemoveDirectory(String),
 }
 
+/// The text of the step that lets a procedure go on.
+pub(crate) const CONTINUE: &str = "CONTINUE";
+
 impl Call {
+    pub fn is_continue(&self) -> bool {
+        matches!(self, Call::Sql(text) if is_only(text, CONTINUE))
+    }
+
     pub fn service(&self) -> Service {
         match self {
             Call::Sql(_) => Service::Sql,

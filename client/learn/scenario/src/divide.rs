@@ -75,14 +75,14 @@ impl Step {
 }
 
 impl Scenario {
-    /// The same sessions and checks, with the smallest steps. It has no faults and no late answers, which exploring chooses.
+    /// The same sessions and checks, with the smallest steps. It has no faults, pauses or late answers, which exploring chooses.
     pub fn divided(&self) -> Res<Scenario> {
         let are_locks_visible =
             self.setup.iter().chain(self.steps()).any(|step| IMPATIENT.iter().any(|it| step.has_keyword(it)));
         let is_alone = self.lines_by_session().len() == 1;
 
         let mut steps = Vec::new();
-        for step in self.steps() {
+        for step in self.steps().filter(|step| !step.is_continue()) {
             let ranges = match step.service {
                 Service::Sql => sql_ranges(step, are_locks_visible),
                 Service::Cache | Service::Files => command_ranges(step),

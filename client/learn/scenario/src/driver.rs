@@ -39,6 +39,10 @@ pub trait Driver {
         None
     }
 
+    /// Lets the procedures on this session's later connections answer [`Answer::Pauses`] between their statements.
+    /// [`Call::is_continue`] lets one go on. Real processes can't do that.
+    fn pause_procedures(&mut self, _session: &str) {}
+
     /// Makes a connection, which is opened by its first request. One to the cache goes through `node` to the primary.
     fn connect(&mut self, session: &str, service: Service, node: Slot) -> ConnectionId;
 

@@ -207,6 +207,7 @@ fn take_pattern(rest: &mut &str) -> Result<Pattern, String> {
         },
         "no" if take_word(rest).eq_ignore_ascii_case("rows") => Pattern::Rows(Vec::new()),
         "waits" => Pattern::Exactly(Answer::Waits),
+        "pauses" => Pattern::Exactly(Answer::Pauses),
         "unknown" => Pattern::Exactly(Answer::Unknown),
         "disconnected" => Pattern::Exactly(Answer::Disconnected),
         "skipped" => Pattern::Exactly(Answer::Skipped),

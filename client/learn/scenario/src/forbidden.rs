@@ -84,6 +84,14 @@ impl fmt::Display for Forbidden {
 }
 
 impl Scenario {
+    /// True if a rule forbids deadlocks, alone or among other errors.
+    pub fn forbids_deadlocks(&self) -> bool {
+        self.forbidden.iter().any(|rule| match rule {
+            Forbidden::Deadlock => true,
+            Forbidden::Error(code) => code.as_ref().is_none_or(|code| code == "1213"),
+        })
+    }
+
     /// Refuses a forbidden word that no step can get, because it is probably misspelt. A script's own word stands in its text.
     pub fn need_possible_errors(&self) -> Res<()> {
         let is_possible = |word: &str| {

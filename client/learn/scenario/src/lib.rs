@@ -40,7 +40,7 @@ pub use parse::BYTES_MAX;
 pub use plait_load::Service;
 pub use plait_words::like::Like;
 pub use runner::Runner;
-pub use scenario::{Item, Place, Placement, Scenario, Step};
+pub use scenario::{Item, Place, Placement, SERVER, SYNC_WAIT, Scenario, Step};
 pub use script::OnMismatch;
 pub use statements::Statement;
 pub use variables::{Variables, variables_text};

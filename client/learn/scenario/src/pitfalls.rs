@@ -55,11 +55,13 @@ pub(crate) fn of_setup(step: &Step) -> Res<()> {
         && !step.has_keyword("PROCEDURE")
         && step.keywords().iter().any(is_for_sessions)
     {
-        return Err(Fail::usage(
-            "this setting would not reach the sessions",
-            "the set-up has a connection of its own",
-        )
-        .next("make it the first step of each session"));
+        let why = "the set-up has a connection of its own, to one node";
+        let fail = Fail::usage("this setting would not reach the sessions", why)
+            .next("make it the first step of each session");
+        return Err(match step.has_keyword("WSREP_SYNC_WAIT") {
+            true => fail.next("for all sessions on all nodes: $ up --set sql.wsrep_sync_wait=1"),
+            false => fail,
+        });
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! A scenario after it has been read.
 
+use crate::call::CONTINUE;
 use crate::variables::Passing;
 use crate::{Action, Answer, Call, Command, Expected, Forbidden, Like, Service};
 use plait_base::lexer::{Kind, Lexer};
@@ -8,6 +9,11 @@ use plait_words::slot::Slot;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
+
+/// The setting that narrows `innodb` to `mariadb` or to `mysql`.
+pub const SERVER: &str = "simulator.server";
+/// The setting that gives all sessions a value of `wsrep_sync_wait`, as a line of `my.cnf` would.
+pub const SYNC_WAIT: &str = "sql.wsrep_sync_wait";
 
 /// A line of a file, counted from 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,6 +88,15 @@ impl Step {
             text: "QUIT".to_owned(),
             ..Step::of_runner(&self.place)
         }
+    }
+
+    /// The step that lets this one's procedure go on after a pause.
+    pub fn continuation(&self) -> Step {
+        Step { text: CONTINUE.to_owned(), ..self.with_call(Call::Sql(CONTINUE.to_owned())) }
+    }
+
+    pub fn is_continue(&self) -> bool {
+        self.calls.first().is_some_and(Call::is_continue)
     }
 
     pub fn is_quit(&self) -> bool {
@@ -261,6 +276,12 @@ impl Scenario {
     /// True if a session sends a request to this service.
     pub fn uses(&self, service: Service) -> bool {
         self.steps().any(|step| step.service == service && !step.is_quit())
+    }
+
+    /// True if at least two sessions use SQL.
+    pub fn shares_sql(&self) -> bool {
+        let mut users = self.steps().filter(|step| step.service == Service::Sql && !step.is_quit());
+        users.next().is_some_and(|first| users.any(|step| step.session != first.session))
     }
 
     /// The names of the variables that steps of the cache use.

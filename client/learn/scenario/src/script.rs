@@ -52,6 +52,9 @@ impl<D: Driver> Runner<D> {
             scenario.need_one_server()?;
         }
         self.set_up(scenario).await?;
+        for step in scenario.steps().filter(|step| step.is_continue()) {
+            self.driver.pause_procedures(&step.session);
+        }
 
         let must_stop = |events: &[Event]| {
             on_mismatch == OnMismatch::Stop && events.iter().any(|it| it.mismatch().is_some())

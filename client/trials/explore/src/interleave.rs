@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// A blocking command of the cache is given up after this time, if the session that would wake it may have failed.
 const BLOCKED_MAX: Patience = Patience::UpTo(Duration::from_secs(3));
+/// A step inside `SLEEP` is awaited for so many times the usual patience.
+const SLEEP_ROUNDS_MAX: usize = 40;
 /// So many keys can expire before a step: those that end first, among those that have this time left.
 const EXPIRING_MAX: usize = 8;
 const EXPIRING_LEFT_MS: u64 = 50;
@@ -52,8 +54,9 @@ struct Interleaving<'a> {
     schedule: &'a Schedule,
     pruning: &'a Pruning,
     states: Vec<State>,
-    /// Number of steps that each session has sent.
+    /// Number of steps that each session has sent. One whose procedure has paused does not count, and is sent again as `CONTINUE`.
     sent: Vec<usize>,
+    is_paused: Vec<bool>,
     /// Number of events that `states` reflects.
     seen: usize,
     /// The fault that is made and not healed.
@@ -77,7 +80,8 @@ impl Interleaving<'_> {
 
     fn take_step(&mut self, session: usize) -> Arc<Step> {
         self.sent[session] += 1;
-        self.step(session, self.sent[session] - 1)
+        let step = self.step(session, self.sent[session] - 1);
+        if std::mem::take(&mut self.is_paused[session]) { Arc::new(step.continuation()) } else { step }
     }
 
     async fn send(&mut self, steps: &[Arc<Step>], fault: Option<&Command>) -> Res<()> {
@@ -191,6 +195,7 @@ impl Interleaving<'_> {
             let state = match answer {
                 _ if matches!(self.states[session], State::Succeeded | State::Failed) => continue,
                 Answer::Waits => State::Waiting,
+                Answer::Pauses => State::Ready,
                 _ if !answer.is_success() => State::Failed,
                 _ if has_more => State::Ready,
                 _ => State::Succeeded,
@@ -203,6 +208,10 @@ impl Interleaving<'_> {
                     footprint: self.runner.driver.take_footprint(name),
                     leaves_open: state != State::Failed && self.runner.is_in_transaction(name),
                 });
+            }
+            if *answer == Answer::Pauses {
+                self.sent[session] -= 1;
+                self.is_paused[session] = true;
             }
             match state {
                 State::Ready | State::Waiting => self.states[session] = state,
@@ -240,6 +249,36 @@ impl Interleaving<'_> {
         Ok(self.states[session] == State::Ready)
     }
 
+    /// The sessions that may wait only for time to pass: after a fault, or inside `SLEEP`.
+    fn delayed(&self) -> Vec<usize> {
+        let is_after_fault = matches!(self.schedule.disturbance, Some((turn, Disturbance::Fault(_))) if turn < self.turns.len());
+        let paused_node =
+            self.standing.filter(|fault| fault.kind == FaultKind::Pause).and_then(|fault| fault.node);
+
+        let mut waiting = self.all_in(State::Waiting);
+        waiting.retain(|session| paused_node != Some(self.schedule.nodes[*session]));
+        waiting.retain(|session| {
+            is_after_fault || self.runner.driver.is_sleeping(&self.sessions.all[*session].name)
+        });
+        waiting
+    }
+
+    /// Takes a turn in which no step is sent, so that a delayed one finishes before the others go on.
+    async fn await_answer(&mut self, session: usize) {
+        let name = &self.sessions.all[session].name;
+        let mut has_come = false;
+        for _ in 0..SLEEP_ROUNDS_MAX {
+            has_come = self.runner.wait(&|step| step.session == *name, Patience::USUAL).await;
+            if has_come || !self.runner.driver.is_sleeping(name) {
+                break;
+            }
+        }
+
+        // Its commit may have released the others.
+        while self.runner.wait(&|_| true, Patience::Brief).await {}
+        self.turns.push(Turn { chosen: Some(session as u8), has_awaited: Some(has_come), ..Turn::default() });
+    }
+
     fn choose(&self, ready: &[usize]) -> (usize, Turn) {
         let previous =
             self.turns.last().and_then(|turn| turn.chosen).map(usize::from).filter(|it| ready.contains(it));
@@ -258,6 +297,7 @@ impl Interleaving<'_> {
                 .filter(|other| **other != chosen)
                 .map(|other| self.next_turn(*other))
                 .collect(),
+            delayed: self.delayed().into_iter().map(|session| session as u8).collect(),
             is_private: matches!(self.pruning, Pruning::ByRuns(known) if !known.is_shared(id)),
             continues: previous.is_some(),
             waiting_nodes: self
@@ -272,6 +312,12 @@ impl Interleaving<'_> {
     }
 
     async fn turn(&mut self, ready: &[usize]) -> Res<()> {
+        let planned = self.schedule.order.get(self.turns.len()).map(|session| usize::from(*session));
+        if let Some(session) = planned.filter(|session| self.delayed().contains(session)) {
+            self.await_answer(session).await;
+            return Ok(());
+        }
+
         let (chosen, mut turn) = self.choose(ready);
         let mut senders = vec![chosen];
         if let Some(Disturbance::Simultaneous { other, .. }) = self.disturbance() {
@@ -370,6 +416,7 @@ pub(crate) async fn run(
         pruning,
         states: vec![State::Ready; count],
         sent: vec![0; count],
+        is_paused: vec![false; count],
         seen: 0,
         standing: None,
         turns: Vec::new(),

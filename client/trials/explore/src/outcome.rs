@@ -2,7 +2,7 @@
 
 use crate::sessions::Sessions;
 use plait_play::scenario::Recording;
-use plait_scenario::{Answer, Call, Data, Event, Row, Service, Step};
+use plait_scenario::{Answer, Call, Data, Event, Row, Service, Statement, Step};
 use plait_words::slot::Slot;
 use std::sync::Arc;
 
@@ -76,7 +76,21 @@ fn is_stream_id(cell: &[u8]) -> bool {
         && cell.iter().filter(|byte| !byte.is_ascii_digit()).count() == 1
 }
 
+/// True if the step's count only tells whether `SELECT … INTO` has set its variables, which are not compared either.
+fn counts_only_variables(step: &Step) -> bool {
+    const WITHOUT_COUNT: [&str; 6] = ["SELECT", "BEGIN", "START", "SET", "COMMIT", "ROLLBACK"];
+    let is_plain = |statement: &Statement| {
+        WITHOUT_COUNT.iter().any(|word| statement.begins_with(word)) && !statement.begins_with("BEGIN NOT")
+    };
+    step.service == Service::Sql && step.statements().iter().all(is_plain)
+}
+
 fn masked(step: &Step, mut answer: Answer) -> Answer {
+    if let Answer::Done(affected @ 1..) | Answer::Rows { affected: affected @ 1.., .. } = &mut answer
+        && counts_only_variables(step)
+    {
+        *affected = 0;
+    }
     if let (Service::Cache, Answer::Rows { rows, .. }) = (step.service, &mut answer) {
         mask(rows, is_stream_id);
         if step.calls.iter().all(|call| is_among(call, &VARYING)) {
@@ -95,13 +109,15 @@ fn session_outcome(name: &str, steps: usize, recording: &Recording) -> SessionOu
     let mut answers: Vec<(&Step, &Answer)> = Vec::new();
     for event in &recording.history {
         match event {
-            Event::Step { step, node, answer, .. } if step.session == name => {
+            Event::Step { step, node, answer, .. } if step.session == name && !step.is_continue() => {
                 outcome.node.get_or_insert(*node);
                 answers.push((step, answer));
             }
-            Event::LateAnswer { step, answer, .. } if step.session == name => {
-                answers.pop();
-                answers.push((step, answer));
+            // The answer after a wait or a pause is that of the whole step.
+            Event::Step { step, answer, .. } | Event::LateAnswer { step, answer, .. }
+                if step.session == name =>
+            {
+                answers.last_mut().into_iter().for_each(|last| last.1 = answer);
             }
             _ => {}
         }
@@ -113,7 +129,7 @@ fn session_outcome(name: &str, steps: usize, recording: &Recording) -> SessionOu
         } else if answer.is_success() {
             outcome.answers.push(masked(step, answer.clone()));
         } else {
-            let is_in_doubt = matches!(answer, Answer::Unknown | Answer::Waits);
+            let is_in_doubt = matches!(answer, Answer::Unknown | Answer::Waits | Answer::Pauses);
             outcome.is_refused = !is_in_doubt && !recording.committers.contains(name);
             outcome.failure = Some(answer.clone());
         }

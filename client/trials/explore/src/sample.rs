@@ -33,7 +33,7 @@ pub fn sample<'a>(
     seed: u64,
     runs: u64,
 ) -> impl Iterator<Item = Res<(SearchVerdict, Vec<Event>)>> {
-    let bounds = Bounds::usual(Like::Plait, sessions.all.len());
+    let bounds = Bounds { divides_procedures: false, ..Bounds::usual(Like::Plait, sessions.all.len()) };
     let search = Search::new(simulator.clone(), sessions, bounds.clone(), Pruning::ByText, &Unobserved);
     let mut draws = Draws::new(seed, "explore.sample", 0);
     let mut disturbed: Vec<Schedule> = Vec::new();

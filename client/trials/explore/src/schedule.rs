@@ -23,6 +23,8 @@ pub struct Bounds {
     pub disturbed_preemptions: u8,
     /// False if the search also makes the runs that should only repeat others.
     pub is_pruned: bool,
+    /// True if other sessions come between the statements of a procedure.
+    pub divides_procedures: bool,
 }
 
 impl Bounds {
@@ -34,6 +36,7 @@ impl Bounds {
             preemptions: 2 * disturbed_preemptions,
             disturbed_preemptions,
             is_pruned: true,
+            divides_procedures: true,
         }
     }
 
@@ -83,12 +86,16 @@ pub(crate) enum Disturbance {
 /// One choice of a finished run.
 #[derive(Debug, Default)]
 pub(crate) struct Turn {
-    /// The session that has sent a step. `None` at the end of the run.
+    /// The session that has sent a step, or whose answer was awaited. `None` at the end of the run.
     pub chosen: Option<u8>,
     /// The number of that step in its session.
     pub step: u16,
     /// The steps that the other sessions could have sent.
     pub others: Vec<StepId>,
+    /// The sessions whose steps may only be delayed, so that they could have finished first.
+    pub delayed: Vec<u8>,
+    /// If time has passed in place of a step: whether the awaited answer has come.
+    pub has_awaited: Option<bool>,
     /// True if choosing one of the others is a preemption.
     pub continues: bool,
     /// True if the step has never conflicted with one of another session.
@@ -191,9 +198,15 @@ impl Schedule {
         let order_of = |turns: &[Turn]| turns.iter().filter_map(|turn| turn.chosen).collect::<Vec<u8>>();
         let mut successors = Vec::new();
 
+        // A step that waits for a lock does not finish in time. The rest of such a run repeats the one without that wait.
+        if turns.iter().any(|turn| turn.has_awaited == Some(false)) {
+            return successors;
+        }
+
         for (at, turn) in turns.iter().enumerate().skip(self.order.len()) {
             // A switch before a private step has the same outcome as one after it.
-            for (other, _) in turn.others.iter().filter(|_| !(turn.continues && turn.is_private)) {
+            let others = turn.others.iter().map(|(session, _)| session).chain(&turn.delayed);
+            for other in others.filter(|_| !(turn.continues && turn.is_private)) {
                 let mut order = order_of(&turns[..at]);
                 order.push(*other);
                 let preemptions = self.preemptions + u8::from(turn.continues);
@@ -215,6 +228,10 @@ impl Schedule {
 
     fn disturbances(&self, turn: &Turn, bounds: &Bounds) -> Vec<Disturbance> {
         let mut all = Vec::new();
+        if turn.has_awaited.is_some() {
+            return all;
+        }
+
         if let Some(chosen) = turn.chosen {
             let with = |other: &StepId| Disturbance::Simultaneous {
                 other: other.0,

@@ -5,13 +5,14 @@ use crate::difference::answer_text;
 use crate::errors::{self, ErrorTally};
 use crate::faults::FaultKind;
 use crate::finding::{Cause, Finding};
+use crate::hazards::Hazards;
 use crate::interleave::{self, Course, Pruning};
 use crate::outcome::Outcome;
 use crate::schedule::{Bounds, Disturbance, Schedule};
 use crate::serial::{Comparison, SerialRuns};
 use crate::sessions::Sessions;
 use plait_play::scenario::{Draws, Recording, Simulator};
-use plait_scenario::Event;
+use plait_scenario::{Driver, Event};
 use plait_words::fail::{Fail, Res};
 use plait_words::text::{count, span};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -58,6 +59,7 @@ pub struct Exploration {
     /// True if a step has got no orders of its own, because it has never met another session's rows or locks.
     pub has_private_steps: bool,
     pub errors: ErrorTally,
+    pub hazards: Hazards,
     /// The keys that had a time to live before a step of the cache.
     pub expiring_keys: BTreeSet<String>,
 }
@@ -70,6 +72,7 @@ struct Attempt {
     /// For each session that has failed, its line and its answer.
     failures: Vec<Option<String>>,
     errors: ErrorTally,
+    hazards: Hazards,
     dependences: Dependences,
     expiring_keys: Vec<String>,
 }
@@ -112,7 +115,11 @@ impl<'a> Search<'a> {
     /// Makes a run, and returns it with its course, or with the reason why it could not go on.
     pub fn run(&self, schedule: &Schedule) -> Res<(Recording, Res<Course>)> {
         let (sessions, own, pruning) = (self.sessions.clone(), schedule.clone(), self.pruning.clone());
+        let has_pauses = self.bounds.divides_procedures && sessions.scenario.shares_sql();
         let (course, recording) = self.simulator.run(Draws::default(), async move |runner| {
+            for name in sessions.names().into_iter().filter(|_| has_pauses) {
+                runner.driver.pause_procedures(name);
+            }
             Ok(interleave::run(runner, &sessions, &own, &pruning).await)
         })?;
         Ok((recording, course.unwrap_or(Ok(Course::default()))))
@@ -181,6 +188,7 @@ impl<'a> Search<'a> {
             successors: schedule.successors(&turns, &self.bounds),
             failures,
             errors: ErrorTally::of_run(&recording.history, schedule.has_fault()),
+            hazards: Hazards::of_explored_run(&self.sessions.scenario, &recording.traces),
             dependences: if is_learning {
                 Dependences::of(self.sessions, &executed)
             } else {
@@ -320,6 +328,7 @@ impl Explorer<'_> {
         self.result.runs += 1;
         self.result.runs_with_fault += u64::from(schedule.has_fault());
         self.result.errors.add(attempt.errors);
+        self.result.hazards.add(attempt.hazards);
         self.result.expiring_keys.extend(attempt.expiring_keys);
         self.result.verdict = match attempt.verdict {
             SearchVerdict::Invalid(finding) => {
@@ -452,6 +461,7 @@ pub fn explore(
             is_bounded: false,
             has_private_steps: false,
             errors: ErrorTally::default(),
+            hazards: Hazards::default(),
             expiring_keys: BTreeSet::new(),
         },
     };

@@ -93,7 +93,8 @@ fn may_end_transaction(step: &Step) -> bool {
 }
 
 fn session(scenario: &Scenario, name: &str) -> Res<Session> {
-    let mut written: Vec<&Arc<Step>> = scenario.steps().filter(|step| step.session == name).collect();
+    let mut written: Vec<&Arc<Step>> =
+        scenario.steps().filter(|step| step.session == name && !step.is_continue()).collect();
     while written.pop_if(|step| step.is_quit()).is_some() {}
     if let Some(step) = written.get(STEPS_MAX) {
         let fail =

@@ -1,7 +1,7 @@
 //! Runs a scenario once, as it is written.
 
 use crate::serial::{Comparison, SerialRuns};
-use crate::{Finding, Sessions};
+use crate::{Finding, Hazards, Sessions};
 use plait_play::scenario::{Draws, Simulator};
 use plait_scenario::{Event, Mismatch, OnMismatch, Place, Scenario};
 use plait_words::fail::{Code, Fail, Res};
@@ -11,12 +11,13 @@ pub struct WrittenRun {
     pub history: Vec<Event>,
     /// The first thing that has gone wrong.
     pub mismatch: Option<Mismatch>,
+    pub hazards: Hazards,
 }
 
 impl WrittenRun {
     /// Compares a history with its expected answers.
     pub fn of(scenario: &Scenario, history: Vec<Event>) -> WrittenRun {
-        WrittenRun { mismatch: scenario.mismatch(&history), history }
+        WrittenRun { mismatch: scenario.mismatch(&history), history, hazards: Hazards::default() }
     }
 }
 
@@ -39,6 +40,7 @@ pub fn run_as_written(
     let (_, recording) = simulator
         .run(Draws::default(), async move |runner| runner.run(&own, on_mismatch, &|_, _| {}).await)?;
     let mut run = WrittenRun::of(scenario, recording.history.clone());
+    run.hazards = Hazards::of_written_run(scenario, &recording.traces);
 
     if let Some(violation) = &recording.violation {
         let place = run.history.last().map_or(scenario.items[0].place(), Event::place);

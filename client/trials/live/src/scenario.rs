@@ -30,8 +30,8 @@ fn first_use(scenario: &Scenario, service: Service) -> Option<&Step> {
     steps.find(|step| step.service == service && !step.is_quit()).map(|step| &**step)
 }
 
-async fn follow(servers: Servers, scenario: &Scenario, on_mismatch: OnMismatch) -> Res<Vec<Event>> {
-    let mut runner = Runner::new(LiveDriver::new(servers, scenario.passed_variables()));
+async fn follow(driver: LiveDriver, scenario: &Scenario, on_mismatch: OnMismatch) -> Res<Vec<Event>> {
+    let mut runner = Runner::new(driver);
     runner.run(scenario, on_mismatch, &|_, _| {}).await?;
 
     if let Servers::Cluster(cluster) = &runner.driver.servers
@@ -81,7 +81,13 @@ pub async fn run(scenario: &Scenario, overrides: &[String], on_mismatch: OnMisma
                 }
                 None => Servers::Cluster(LiveCluster::led_by_n1(ctx, used_services(scenario)).await?),
             };
-            follow(servers, scenario, on_mismatch).await
+            let first_statement = support::first_statement(scenario, &overrides);
+            follow(
+                LiveDriver::new(servers, scenario.passed_variables(), first_statement),
+                scenario,
+                on_mismatch,
+            )
+            .await
         };
         LocalSet::new().run_until(ctx.unless_cancelled(run)).await
     };

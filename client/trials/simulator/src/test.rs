@@ -6,6 +6,7 @@ pub(crate) mod files;
 mod live;
 mod results;
 mod servers;
+mod variants;
 mod verdict;
 
 use crate::cli::{Usage, find_bug};
@@ -50,32 +51,33 @@ fn run_once(
     args: &Args,
     bug: Option<Bug>,
     scenario: &Arc<Scenario>,
+    settings: &[String],
     on_mismatch: OnMismatch,
 ) -> Res<WrittenRun> {
     if args.is_live() {
-        return live::run(scenario, &args.settings(), on_mismatch)
-            .map(|history| WrittenRun::of(scenario, history));
+        return live::run(scenario, settings, on_mismatch).map(|history| WrittenRun::of(scenario, history));
     }
-    run_as_written(&Simulator::new(scenario, &args.settings(), bug)?, scenario, on_mismatch)
+    run_as_written(&Simulator::new(scenario, settings, bug)?, scenario, on_mismatch)
 }
 
 fn update(args: &Args, bug: Option<Bug>, path: &Path, old: &Arc<Scenario>) -> Res<FileResult> {
     let mut scenario = old.clone();
-    let mut run = run_once(args, bug, &scenario, OnMismatch::Continue)?;
+    let mut run = run_once(args, bug, &scenario, &args.settings(), OnMismatch::Continue)?;
     for _ in 0..UPDATES_MAX {
         let text = scenario.updated(&run.history);
         if text == scenario.text {
             break;
         }
         scenario = Arc::new(with_options(files::parse(path, &text)?, args)?);
-        run = run_once(args, bug, &scenario, OnMismatch::Continue)?;
+        run = run_once(args, bug, &scenario, &args.settings(), OnMismatch::Continue)?;
     }
 
     let is_updated = scenario.text != old.text;
     if is_updated {
         files::rewrite(path, &old.text, &scenario.text)?;
     }
-    Ok(servers::run_on_each(args, &scenario, run, is_updated, |it| run_once(args, bug, it, OnMismatch::Stop)))
+    let again = |it: &Arc<Scenario>, settings: &[String]| run_once(args, bug, it, settings, OnMismatch::Stop);
+    Ok(servers::run_on_each(args, &scenario, run, is_updated, again))
 }
 
 fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> Res<FileResult> {
@@ -85,8 +87,9 @@ fn test_file(args: &Args, bug: Option<Bug>, path: &Path, finding_name: &str) -> 
     } else if args.update {
         update(args, bug, path, &scenario)?
     } else {
-        let run = |scenario: &Arc<Scenario>| run_once(args, bug, scenario, OnMismatch::Stop);
-        servers::run_on_each(args, &scenario, run(&scenario)?, false, run)
+        let run =
+            |it: &Arc<Scenario>, settings: &[String]| run_once(args, bug, it, settings, OnMismatch::Stop);
+        servers::run_on_each(args, &scenario, run(&scenario, &args.settings())?, false, run)
     };
     Ok(result.with_notes(&scenario.notes))
 }

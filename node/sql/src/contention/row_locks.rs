@@ -46,6 +46,10 @@ pub struct RowLockTable {
     /// True if the table has two more of MariaDB's deadlocks. A holder of a shared lock stands in line for an exclusive one.
     /// And sessions that have waited to insert one key get their locks together, so that each keeps the other out.
     pub imitates_mariadb: bool,
+    /// The variant of that imitation in `plait test`. MySQL lacks the first of those deadlocks.
+    pub(crate) imitation: crate::Imitation,
+    /// True if InnoDB might have chosen another victim, until a session has remarked that.
+    pub(crate) had_other_victim: bool,
     /// This node's part in the queues of the whole cluster.
     pub cluster: Member,
 }
@@ -189,7 +193,7 @@ impl RowLockTable {
     /// and so does a holder that wants a stronger mode.
     fn ahead(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> impl Iterator<Item = u64> {
         let line = self.lines.get(&(space, key.clone()));
-        let only_exclusive = self.imitates_mariadb && mode.is_exclusive();
+        let only_exclusive = self.imitates_mariadb && !self.imitation.is_mysql && mode.is_exclusive();
         let line =
             line.filter(|_| mode != LockMode::Insert && !self.granted.holds(me, space, key, only_exclusive));
         line.into_iter().flatten().copied().take_while(move |other| *other != me).filter(move |other| {
@@ -247,6 +251,7 @@ impl RowLockTable {
             let weight = |session: &u64| self.transactions.get(session).map_or(0, |it| it.rows_written);
             // The cycle begins with `me`, which loses if it is as light as any other.
             let at = (0..cycle.len()).min_by_key(|at| weight(&cycle[*at])).expect("a cycle has sessions");
+            let at = self.other_victim(&cycle, at).unwrap_or(at);
             let (victim, winner) = (cycle[at], cycle[(at + 1) % cycle.len()]);
             self.note_deadlock(&[&cycle[at..], &cycle[..at]].concat());
             self.losers.values_mut().filter(|it| it.0 == victim).for_each(|it| it.0 = winner);

@@ -76,11 +76,15 @@ impl Session {
             txn.record_locks(store, local.held.budget().part(LOCKS_PARTS));
         }
         let goes_on_after_wait = ctx.galera && txn.isolation() == Isolation::ReadCommitted;
+        let watched = self.vars.watch_requests(txn, turn, local);
         let requests = txn.take_requests();
         let asked = if goes_on_after_wait { requests.as_slice().to_vec() } else { Vec::new() };
         let has_requests = requests.len() > 0;
         let kept = |request| if rows.is_some() { without_gaps(request) } else { Some(request) };
         let taken = local.queues.take(me, requests.filter_map(kept));
+        if taken.is_ok() {
+            txn.note_inserts(store, &watched);
+        }
         txn.may_lack_waits |= has_requests && txn.tables_used().any(|(id, _)| local.queues.is_incomplete(id));
 
         // A statement that runs beside the open transaction has no locks.
@@ -125,6 +129,7 @@ impl Session {
         } else if let Some(txn) = self.txn.as_mut().filter(|_| is_between_statements) {
             local.queues.end_statement(ctx.connection, txn);
         }
+        self.settle_imitation(is_between_statements, local, ctx);
     }
 }
 

@@ -125,9 +125,10 @@ impl Scan {
             found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
         }
         let lock = plan.lock;
+        let is_covering = cx.imitate_scan(plan);
         let range = |index, from, to| match index {
             None => Range::new(Arc::clone(info), from, to, lock),
-            Some(index) => Range::through(Arc::clone(info), index, from, to, lock),
+            Some(index) => Range::through(Arc::clone(info), index, from, to, lock).covering(is_covering),
         };
         let read = |(index, span)| match span {
             Span::Point(key) => Read::Point(key),

@@ -80,6 +80,8 @@ pub struct Path {
     /// For each OR that narrows the read further, the paths of its alternatives. Each of them includes what `equal` and
     /// `bounds` say.
     pub any: Vec<Arc<[Path]>>,
+    /// True if a key with another first column could narrow the read too, so that another planner might choose that.
+    pub has_rival: bool,
 }
 
 impl Path {

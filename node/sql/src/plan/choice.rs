@@ -184,12 +184,16 @@ impl Planner<'_, '_> {
         let indexes = info.def.indexes.iter().enumerate().filter(|(_, index)| !index.fulltext);
         let keys = [None].into_iter().chain(indexes.map(|(at, _)| Some(at)));
         let mut best: Option<(f64, Choice)> = None;
+        let lead =
+            |path: &Path| path.declared(info).first().map(|part| part.column).filter(|_| !path.is_whole());
+        let mut leads = Vec::new();
         for index in keys {
             let allowed = self.clever && sought.hints.allows(index);
             if index.is_some() && !allowed {
                 continue;
             }
             let path = if allowed { self.path(sought, index, given) } else { Path::default() };
+            leads.extend(lead(&path));
             let backwards = gives(&path, sought, &given.own)
                 .filter(|_| allowed || self.clever && sought.order.is_empty());
             if if sought.ordered { backwards.is_none() } else { index.is_some() && path.is_whole() } {
@@ -223,7 +227,12 @@ impl Planner<'_, '_> {
                 best = Some((worth, choice));
             }
         }
-        best.map(|(_, choice)| choice)
+
+        let (_, mut choice) = best?;
+        if let Access::Key { path, .. } = &mut choice.access {
+            path.has_rival = leads.iter().any(|column| Some(*column) != lead(path));
+        }
+        Some(choice)
     }
 
     /// The narrowest path through one key.

@@ -34,7 +34,7 @@ const TUNING_OPTIONS: [(&str, Option<&str>); 15] = [
 const STRICT_OPTIONS: [&str; 3] = ["event_scheduler", "init_connect", "local_infile"];
 
 /// More variables that `SET GLOBAL` changes on one node, beside the [configured](CONFIGURED_GLOBALS) ones.
-const NODE_GLOBALS: [&str; 7] = [
+const NODE_GLOBALS: [&str; 8] = [
     "innodb_lock_wait_timeout",
     "interactive_timeout",
     "lock_wait_timeout",
@@ -42,6 +42,7 @@ const NODE_GLOBALS: [&str; 7] = [
     "net_read_timeout",
     "net_write_timeout",
     "wait_timeout",
+    "wsrep_sync_wait",
 ];
 
 /// Writes a value so that equal ones are equal texts.

@@ -1,4 +1,4 @@
-//! The parts of a session that the simulator looks at when it runs a scenario. They have no effect on the session.
+//! The parts of a session that the simulator looks at when it runs a scenario.
 
 use super::Session;
 use super::action::{Action, Work};
@@ -20,6 +20,7 @@ impl Session {
     }
 
     pub(super) fn note_accesses(&mut self, accesses: Vec<Access>) {
+        self.vars.steered.is_noticeable |= !accesses.is_empty();
         if self.accesses.len() + accesses.len() <= ACCESSES_MAX {
             self.accesses.extend(accesses);
         } else if !accesses.is_empty() {
@@ -28,6 +29,7 @@ impl Session {
     }
 
     pub(super) fn note_action(&mut self, action: &Action) {
+        self.note_noticeable(action);
         let access = match action {
             _ if self.vars.client.draws.is_none() => return,
             Action::Aside(Work::Named(named)) if named.is_of_name() => Access::NamedLock,

@@ -91,6 +91,7 @@ pub struct Vars {
     pub(super) kills: Vec<Kill>,
     pub(crate) counts: Counts,
     pub(crate) watch: Watch,
+    pub(crate) steered: super::steering::Steered,
 }
 
 impl Vars {
@@ -126,6 +127,7 @@ impl Vars {
             kills: Vec::new(),
             counts: Counts::default(),
             watch: Watch::default(),
+            steered: Default::default(),
         }
     }
 }

@@ -346,6 +346,7 @@ impl Session {
         txn.lists_locks = !matches!(working.work, Work::Named(_));
         txn.list_all_rows(local.queues.cluster.has_queued_tables());
         txn.resume_after(&working.wait_points);
+        txn.locks_as_mysql = self.vars.client.steering.imitation.is_some_and(|it| it.is_mysql);
         if self.vars.client.draws.is_some() {
             txn.list_accesses();
         }

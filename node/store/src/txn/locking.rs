@@ -418,6 +418,7 @@ impl Txn {
         if keep && scan.last.is_none() {
             match (scan.backwards, &scan.to) {
                 (false, _) if trail.rows.first().is_some_and(|(first, _)| *first == scan.from) => {}
+                (false, _) if self.locks_as_mysql && scan.is_unique_lookup() && !trail.rows.is_empty() => {}
                 (false, _) => self.lock_gap_below(store, &info, index, &scan.from),
                 (true, Some(to)) => self.lock_gap_above(store, &info, index, to),
                 (true, None) => {}
@@ -472,12 +473,14 @@ impl Txn {
 
     /// Requests an entry and its row. As in MariaDB, those of a secondary index stay locked even if they do not match.
     fn lock_entry(&mut self, scan: &Scan, entry: &[u8], mode: LockMode, keep: bool) {
-        let keep = keep || scan.index.is_some();
+        let keep = keep || scan.index.is_some() && !self.locks_as_mysql;
         // Whatever conflicts with a shared lock on the entry conflicts with that on its row too.
         let wanted = Wanted::Key { key: scan.lock_key(entry).into(), mode, keep };
         let purpose = self.purpose.filter(|_| mode.is_exclusive() || scan.index.is_none());
         self.locking_for(purpose, |txn| txn.want((scan.info.id, scan.index), wanted));
-        self.want((scan.info.id, None), Wanted::Key { key: scan.row_key(entry).into(), mode, keep });
+        if mode.is_exclusive() || !scan.is_covering {
+            self.want((scan.info.id, None), Wanted::Key { key: scan.row_key(entry).into(), mode, keep });
+        }
     }
 
     /// Requests the gap behind a range that a scan has finished. As in MariaDB, a range with bounds also locks the row
@@ -495,6 +498,9 @@ impl Txn {
             }
             return;
         }
+        if self.locks_as_mysql && scan.index.is_none() && !scan.backwards {
+            return self.end_range_as_mysql(store, info, edge);
+        }
         let next = self.neighbour(store, info, scan.index, edge, scan.backwards);
         let keys = match scan.backwards {
             false => KeyRange { from: edge.clone(), to: next.as_deref().map(key::after) },
@@ -507,9 +513,10 @@ impl Txn {
         if let Some(next) = next {
             match rules.locking {
                 Locking::Update | Locking::Delete => self.lock_entry(scan, &next, mode, keep),
+                _ if scan.is_covering => self.lock_entry(scan, &next, mode, keep),
                 // A query sees the end of the range in the entry, and does not fetch its row.
                 _ => {
-                    let keep = keep || scan.index.is_some();
+                    let keep = keep || scan.index.is_some() && !self.locks_as_mysql;
                     self.want(
                         (info.id, scan.index),
                         Wanted::Key { key: scan.lock_key(&next).into(), mode, keep },

@@ -216,6 +216,9 @@ impl Txn {
             if let Some((key, winner)) = lost {
                 return Err(self.lost(info, &key, winner));
             }
+            if rivals.is_empty() {
+                self.claim_free_value((info.id, Some(n)), &place, except);
+            }
             if rivals.is_empty() && self.isolation == Isolation::Serializable {
                 free.push((Some(n), KeyRange { to: Some(key::past(&place)), from: place }));
             }

@@ -39,6 +39,8 @@ pub struct Scan {
     pub(super) has_own_entry: bool,
     /// True if the scan looks for children of a foreign key.
     pub(super) foreign: bool,
+    /// See [`Scan::covering`].
+    pub(super) is_covering: bool,
     pub(super) backwards: bool,
     /// The last key that was looked at.
     pub(super) last: Option<Vec<u8>>,
@@ -73,6 +75,7 @@ impl Scan {
             has_found: false,
             has_own_entry: false,
             foreign: false,
+            is_covering: false,
             backwards: false,
             last: None,
         }

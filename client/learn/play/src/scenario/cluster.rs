@@ -6,6 +6,7 @@ use crate::{MS, SECOND, faults, nodes};
 use plait_base::{Room, Slot};
 use plait_scenario::Action;
 use plait_words::fail::Res;
+use plait_world::plan::FaultKind;
 
 const LOOK_EVERY_NS: u64 = 5 * MS;
 const FAILOVER_TRIES: u32 = 5;
@@ -94,6 +95,23 @@ pub fn is_level(stage: &Stage) -> bool {
 pub fn has_no_lag(stage: &Stage) -> bool {
     let applied = Slot::ALL.map(|slot| stage.world.node(slot).map(|node| node.applied_in(Room::Store)));
     stage.world.standing().next().is_some() || applied.iter().all(|index| *index == applied[0])
+}
+
+/// Waits until a node has applied all SQL that any node has applied by now, or can't do that any more.
+pub async fn catch_up(hand: &Hand, slot: Slot) {
+    let applied = |stage: &Stage, slot| stage.world.node(slot).map(|node| node.applied_in(Room::Store));
+    let newest = Slot::ALL.into_iter().filter_map(|slot| applied(&hand.look(), slot)).max();
+
+    let is_lost =
+        |stage: &Stage| stage.world.node(slot).is_none_or(|node| node.is_cut_off(stage.world.node_now(slot)));
+    hand.until_true(u64::MAX, |stage| applied(stage, slot) >= newest || is_lost(stage)).await;
+}
+
+/// The leader, if a fault delays its messages to this node.
+pub fn distant_leader(stage: &Stage, slot: Slot) -> Option<Slot> {
+    let leader = stage.leader()?;
+    let is_delay = |kind: &FaultKind| matches!(kind, FaultKind::Slow { from, to, .. } if (*from, *to) == (leader.get(), slot.get()));
+    stage.world.standing().any(|(_, kind)| is_delay(kind)).then_some(leader)
 }
 
 /// Waits for a condition that is too costly to try after each message.

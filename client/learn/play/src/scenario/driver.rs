@@ -2,7 +2,8 @@
 
 use super::cluster;
 use super::image::Image;
-use super::link::{Footprint, Link, SessionNames};
+use super::link::{Footprint, Link, Shared, StepTrace};
+use super::rules::Rules;
 use crate::clients::{DATABASE, WAY_NS};
 use crate::stage::{Hand, Stage};
 use crate::{MS, SECOND, command, nodes};
@@ -11,7 +12,7 @@ use plait_replica::SqlImage;
 use plait_scenario::{
     Action, Answer, Call, ConnectionId, Driver, KnownTable, Like, Moment, Patience, Service, Variables,
 };
-use plait_sql::{Client, Collation, DrawLog, Drawn, Globals};
+use plait_sql::{Client, Collation, DrawLog, Drawn, Steering};
 use plait_words::fail::Res;
 use plait_words::fault::Fault;
 use plait_words::slot::Slot as Node;
@@ -63,12 +64,13 @@ impl Draws {
 
 pub struct Simulated {
     hand: Hand,
-    like: Like,
-    globals: Globals,
+    rules: Rules,
     image: Option<Arc<Image>>,
     links: Vec<Rc<Link>>,
     pub(super) draws: Draws,
-    names: SessionNames,
+    shared: Rc<Shared>,
+    /// The sessions whose procedures pause.
+    pausing: BTreeSet<String>,
     /// Until this time, writes may wait for the lease of a node that has fallen silent.
     leases_end_ns: u64,
     last_entries: Rc<Cell<u64>>,
@@ -81,8 +83,7 @@ impl Simulated {
     pub(super) async fn start(
         hand: Hand,
         mut draws: Draws,
-        like: Like,
-        globals: Globals,
+        rules: Rules,
         image: Option<Arc<Image>>,
     ) -> Simulated {
         draws.0.extend(image.iter().flat_map(|image| image.draws.0.clone()));
@@ -97,12 +98,12 @@ impl Simulated {
         cluster::wait_until(&hand, cluster::has_reacted).await;
         Simulated {
             hand,
-            like,
-            globals,
+            shared: Rc::new(Shared::new(rules.like)),
+            rules,
             image,
             links: Vec::new(),
             draws,
-            names: SessionNames::default(),
+            pausing: BTreeSet::new(),
             leases_end_ns: 0,
             last_entries: Rc::default(),
             followers: Vec::new(),
@@ -123,6 +124,18 @@ impl Simulated {
             all.has_committed |= own.has_committed;
         }
         all
+    }
+
+    pub(super) fn take_traces(&self) -> Vec<StepTrace> {
+        self.shared.traces.take()
+    }
+
+    /// True if a session's step is inside `SLEEP`.
+    pub fn is_sleeping(&self, session: &str) -> bool {
+        let stage = self.hand.look();
+        let own = self.links.iter().filter(|link| link.session == session && link.service == Service::Sql);
+        own.filter_map(|link| link.connection.get()?.session(&stage))
+            .any(|it| it.waiting_state() == "User sleep")
     }
 
     /// The keys of the cache that have more than `left_ms` to live, in the order of their ends.
@@ -167,7 +180,8 @@ impl Simulated {
             host: "127.0.0.1".to_owned(),
             database: Some(DATABASE.to_owned()),
             collation: Collation::named(COLLATION).expect("it exists"),
-            globals: self.globals.clone(),
+            globals: self.rules.globals.clone(),
+            steering: Steering { pauses_procedures: self.pausing.contains(session), ..self.rules.steering },
             connection: *id,
             draws: Some(log.clone()),
             ..Client::default()
@@ -186,7 +200,7 @@ impl Simulated {
 
 impl Driver for Simulated {
     fn is_single(&self) -> bool {
-        self.like == Like::Innodb
+        self.rules.like == Like::Innodb
     }
 
     fn tables_since_set_up(&self) -> Option<Vec<KnownTable>> {
@@ -198,13 +212,17 @@ impl Driver for Simulated {
         self.links[connection.0].variables.borrow().clone()
     }
 
+    fn pause_procedures(&mut self, session: &str) {
+        self.pausing.insert(session.to_owned());
+    }
+
     fn connect(&mut self, session: &str, service: Service, node: Node) -> ConnectionId {
         let client = (service == Service::Sql).then(|| self.client(session, node));
         if let Some(client) = &client {
-            self.names.borrow_mut().insert(client.connection.into(), session.to_owned());
+            self.shared.names.borrow_mut().insert(client.connection.into(), session.to_owned());
         }
 
-        let link = Link::new(&self.hand, session, service, command::slot(node), client, self.names.clone());
+        let link = Link::new(&self.hand, session, service, command::slot(node), client, self.shared.clone());
         self.links.push(Rc::new(link));
         ConnectionId(self.links.len() - 1)
     }
@@ -216,7 +234,7 @@ impl Driver for Simulated {
         self.last_entries = Rc::default();
         let entries = self.last_entries.clone();
         // Galera's other nodes are usually quicker than the next client. The fault `slow` shows what happens otherwise.
-        let awaits_others = self.like == Like::Galera && link.service == Service::Sql;
+        let awaits_others = self.rules.like == Like::Galera && link.service == Service::Sql;
 
         self.hand.spawn(async move |hand| {
             let answer = link.step(&hand, &calls).await;

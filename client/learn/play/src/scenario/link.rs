@@ -1,20 +1,54 @@
 //! Sends a scenario's step through a simulated connection, and turns the replies into its answer.
 
+use super::cluster;
 use crate::clients::{Connection, DATABASE};
 use crate::files;
 use crate::stage::{Hand, Stage};
 use plait_base::{Outcome, Slot};
 use plait_replica::Request;
 use plait_replica::cache::Pipeline;
-use plait_scenario::{Answer, Call, Service, Variables};
-use plait_sql::{Access, Client, ColumnHead, DeadlockWait, Error, Form, StepResult, Value};
+use plait_scenario::{Answer, Call, FileCall, Like, Service, Variables};
+use plait_sql::{Access, Client, ColumnHead, DeadlockWait, Error, Form, Remark, Rest, StepResult, Value};
 use plait_words::fail::{Code, Fail, Res};
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// The name of each SQL connection's session, by its `CONNECTION_ID()`.
-pub type SessionNames = Rc<RefCell<BTreeMap<i64, String>>>;
+/// After so many pauses on one connection, its procedures run to their ends.
+const PAUSES_MAX: usize = 50;
+
+/// The state that all links of a run share.
+pub struct Shared {
+    like: Like,
+    /// The name of each SQL connection's session, by its `CONNECTION_ID()`.
+    pub names: RefCell<BTreeMap<i64, String>>,
+    pub traces: RefCell<Vec<StepTrace>>,
+}
+
+impl Shared {
+    pub fn new(like: Like) -> Shared {
+        Shared { like, names: RefCell::default(), traces: RefCell::default() }
+    }
+}
+
+/// The remarks of a node on one step of SQL, or on the part of it between two pauses.
+#[derive(Debug, Clone)]
+pub struct StepTrace {
+    pub session: String,
+    pub text: String,
+    pub remarks: Vec<Remark>,
+    /// True if a transaction is open after it.
+    pub leaves_open: bool,
+    /// True if its procedure has not paused any more, because it has too many statements.
+    pub lacks_pauses: bool,
+}
+
+/// A step whose procedure has paused.
+struct Paused {
+    text: String,
+    /// Its results so far.
+    answer: Answer,
+}
 
 /// All that some steps of SQL have used.
 #[derive(Debug, Default)]
@@ -43,7 +77,10 @@ pub struct Link {
     pub footprint: RefCell<Footprint>,
     /// So many of the session's accesses have gone into a footprint.
     accesses_seen: Cell<usize>,
-    names: SessionNames,
+    remarks_seen: Cell<usize>,
+    paused: RefCell<Option<Paused>>,
+    pauses: Cell<usize>,
+    shared: Rc<Shared>,
 }
 
 fn cell((value, head): (&Value, &ColumnHead)) -> Option<Vec<u8>> {
@@ -89,7 +126,7 @@ impl Link {
         service: Service,
         node: Slot,
         client: Option<Box<Client>>,
-        names: SessionNames,
+        shared: Rc<Shared>,
     ) -> Link {
         Link {
             session: session.to_owned(),
@@ -107,7 +144,10 @@ impl Link {
             variables: RefCell::default(),
             footprint: RefCell::default(),
             accesses_seen: Cell::default(),
-            names,
+            remarks_seen: Cell::default(),
+            paused: RefCell::default(),
+            pauses: Cell::default(),
+            shared,
         }
     }
 
@@ -153,7 +193,8 @@ impl Link {
         let Some(connection) =
             self.connection.get().filter(|_| !self.is_closed.get() && self.is_open(&hand.look()))
         else {
-            return Answer::Disconnected;
+            // The request of a procedure that has paused is under way.
+            return if self.paused.take().is_some() { Answer::Unknown } else { Answer::Disconnected };
         };
 
         self.has_sent.set(true);
@@ -183,17 +224,82 @@ impl Link {
     async fn call(&self, hand: &Hand, connection: Connection, call: &Call) -> Res<Answer> {
         match call {
             Call::Sql(text) => {
-                let reply = connection.sql(hand, text).await?;
-                self.look_at_session(&hand.look(), connection);
-                Ok(self.sql_answer(&hand.look(), text, reply))
+                let paused = self.paused.borrow_mut().take_if(|_| call.is_continue());
+                let (request, step) = match paused {
+                    Some(step) => (plait_sql::Request::More, step),
+                    None => (
+                        plait_sql::Request::Sql { text: text.clone(), multi: true },
+                        Paused { text: text.clone(), answer: Answer::Done(0) },
+                    ),
+                };
+                Box::pin(self.sql(hand, connection, request, step)).await
             }
-            Call::Files(call) => Box::pin(files::call(hand, connection, call)).await,
+            Call::Files(call) => Box::pin(self.files(hand, connection, call)).await,
             Call::Cache(words) => {
                 let answer = ask_cache(hand, connection, words).await?;
                 self.note_context(words, &answer);
                 Ok(answer)
             }
         }
+    }
+
+    /// Follows a request of SQL to its end, or to the next pause of its procedure.
+    async fn sql(
+        &self,
+        hand: &Hand,
+        connection: Connection,
+        mut request: plait_sql::Request,
+        Paused { text, mut answer }: Paused,
+    ) -> Res<Answer> {
+        loop {
+            let reply = connection.ask_sql(hand, request).await?;
+            let has_ended = !reply.as_ref().is_ok_and(|reply| reply.rest != Rest::Nothing);
+            self.look_at_session(&hand.look(), connection);
+            answer = answer.followed_by(self.sql_answer(&hand.look(), &text, reply));
+
+            if has_ended {
+                self.trace(&hand.look(), connection, &text);
+                return Ok(answer);
+            }
+
+            if connection.session(&hand.look()).is_some_and(plait_sql::Session::awaits_sync) {
+                cluster::catch_up(hand, self.node).await;
+            } else if self.pauses.replace(self.pauses.get() + 1) < PAUSES_MAX {
+                self.trace(&hand.look(), connection, &text);
+                self.paused.replace(Some(Paused { text, answer }));
+                return Ok(Answer::Pauses);
+            }
+            request = plait_sql::Request::More;
+        }
+    }
+
+    /// A real site's files do not travel in Galera's log. So they reach a slow node before its rows do.
+    async fn files(&self, hand: &Hand, connection: Connection, call: &FileCall) -> Res<Answer> {
+        let leader = cluster::distant_leader(&hand.look(), self.node);
+        if self.shared.like != Like::Galera || leader.is_none() {
+            return files::call(hand, connection, call).await;
+        }
+
+        let direct = Connection::reach(hand, Service::Files, leader).await?;
+        let answer = files::call(hand, direct, call).await;
+        direct.close(hand);
+        answer
+    }
+
+    fn trace(&self, stage: &Stage, connection: Connection, text: &str) {
+        let Some(session) = connection.session(stage) else { return };
+        if ["setup", "check"].contains(&&*self.session) {
+            return;
+        }
+
+        let all = session.remarks();
+        self.shared.traces.borrow_mut().push(StepTrace {
+            session: self.session.clone(),
+            text: text.to_owned(),
+            remarks: all[self.remarks_seen.replace(all.len())..].to_vec(),
+            leaves_open: session.in_transaction(),
+            lacks_pauses: self.pauses.get() > PAUSES_MAX,
+        });
     }
 
     fn note_context(&self, words: &[Vec<u8>], answer: &Answer) {
@@ -236,7 +342,7 @@ impl Link {
     /// Says which session waits for which lock, if this one has lost its node's newest deadlock.
     fn deadlock_text(&self, stage: &Stage) -> Option<String> {
         let waits = stage.world.node(self.node)?.latest_deadlock();
-        let names = self.names.borrow();
+        let names = self.shared.names.borrow();
         if names.get(&waits.first()?.connection) != Some(&self.session) {
             return None;
         }

@@ -32,6 +32,8 @@ struct Link {
     node: Slot,
     /// `None` if no server has this service.
     endpoint: Option<Endpoint>,
+    /// It is sent as soon as the connection is open.
+    first_call: Option<Call>,
     /// The variables that steps of the cache need, with their values after the last step.
     variables: RefCell<Variables>,
     /// `None` before the first step, and during a step.
@@ -52,9 +54,16 @@ impl Link {
     /// Takes the client for a step. If the connection has ended or can't be opened, returns the step's answer.
     async fn take_client(&self) -> Result<Client, Answer> {
         if self.remote.get().is_none() {
-            let (client, remote) =
+            let (mut client, remote) =
                 Box::pin(Client::open(self.endpoint.as_ref().ok_or(Answer::Disconnected)?, self.service))
                     .await?;
+            if let Some(call) = &self.first_call {
+                let answer = client.call(call).await;
+                if !answer.is_success() {
+                    return Err(answer);
+                }
+            }
+
             self.client.set(Some(client));
             self.remote.get_or_init(|| remote);
         }
@@ -97,6 +106,8 @@ impl Link {
 pub struct LiveDriver {
     pub servers: Servers,
     passed_variables: BTreeSet<String>,
+    /// Each SQL connection begins with it.
+    first_statement: Option<String>,
     links: Vec<Rc<Link>>,
     /// Changes with each answer.
     answered: watch::Sender<()>,
@@ -112,10 +123,15 @@ fn statements(call: &Call) -> usize {
 }
 
 impl LiveDriver {
-    pub fn new(servers: Servers, passed_variables: BTreeSet<String>) -> LiveDriver {
+    pub fn new(
+        servers: Servers,
+        passed_variables: BTreeSet<String>,
+        first_statement: Option<String>,
+    ) -> LiveDriver {
         LiveDriver {
             servers,
             passed_variables,
+            first_statement,
             links: Vec::new(),
             answered: watch::Sender::new(()),
             primary: Some(Slot::ALL[0]),
@@ -219,6 +235,7 @@ impl Driver for LiveDriver {
             service,
             node,
             endpoint,
+            first_call: self.first_statement.clone().filter(|_| service == Service::Sql).map(Call::Sql),
             variables: RefCell::new(names.map(|name| (name.clone(), None)).collect()),
             client: Cell::default(),
             remote: OnceCell::new(),

@@ -5,7 +5,7 @@ use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
 use plait_control::ops::fault::Fault;
 use plait_control::real::single::SingleServer;
-use plait_scenario::{Action, Like, Scenario, Service};
+use plait_scenario::{Action, Like, SERVER, SYNC_WAIT, Scenario, Service};
 
 /// The settings that MariaDB follows, each with its system variable.
 const VARIABLES: [(&str, &str); 4] = [
@@ -38,7 +38,14 @@ impl MachineSettings {
             None if key == "timing_scale" && value.parse::<u8>().is_ok_and(|it| it > 0) => {
                 self.scale = value.parse().ok()
             }
-            None if Like::Innodb.decides(key) => {}
+            None if Like::Innodb.decides(key) || key == SYNC_WAIT || (key, value) == (SERVER, "mariadb") => {}
+            None if key == SERVER => {
+                return Err(Fail::usage(
+                    format!("`{setting}` does not work with --live"),
+                    "the real server is MariaDB",
+                )
+                .next("leave it out, or send the steps to your own MySQL"));
+            }
             None => {
                 let keys = VARIABLES.map(|(key, _)| key).join(", ");
                 return Err(Fail::usage(

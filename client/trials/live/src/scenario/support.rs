@@ -8,10 +8,12 @@ use plait_control::ops::fault;
 use plait_control::ports::DEFAULT_BASE;
 use plait_control::real::{self, choice};
 use plait_control::slot::Slot;
-use plait_scenario::{Action, Command, Like, Moment, Scenario, Service};
+use plait_scenario::{Action, Command, Like, Moment, SYNC_WAIT, Scenario, Service};
 
 /// Steps reach the files through the nodes' sockets.
 const NO_MOUNT: &str = "files.mount=false";
+/// MariaDB has this on from 11.6, and `galera` stands for 10.11. A scenario's own setting comes later, and so overrides it.
+const NO_SNAPSHOT_ISOLATION: &str = "sql.innodb_snapshot_isolation=off";
 const OWN_NODES: &str = "run it on Plait's own nodes: --live";
 
 pub fn real_services(overrides: &[String]) -> Res<Vec<Service>> {
@@ -94,6 +96,12 @@ pub fn check_items(scenario: &Scenario, real: &[Service]) -> Res<()> {
         return Err(step.place.locate(fail.next("keep Plait's own files: --real sql,cache")));
     }
 
+    if let Some(step) = scenario.steps().find(|step| step.is_continue()) {
+        let why = "only the simulator can pause a procedure between its statements";
+        let fail = Fail::usage("`CONTINUE` does not work on real processes", why);
+        return Err(step.place.locate(fail.next("write the procedure's statements as steps")));
+    }
+
     let Some(place) = scenario.serial_check() else { return Ok(()) };
     let why = "only the simulator can give the serial runs the same ids, times and random values";
     let fail = Fail::usage("`check> serial` does not work on real processes", why).next(
@@ -105,6 +113,19 @@ pub fn check_items(scenario: &Scenario, real: &[Service]) -> Res<()> {
 fn split(setting: &str) -> (&str, &str) {
     let (key, value) = setting.split_once('=').unwrap_or((setting, ""));
     (key.trim(), value.trim())
+}
+
+/// The statement with which each SQL connection begins, if the scenario sets `wsrep_sync_wait` for all.
+pub fn first_statement(scenario: &Scenario, overrides: &[String]) -> Option<String> {
+    let settings = scenario.settings.iter().map(|(_, text)| text).chain(overrides);
+    let (_, value) = settings.map(|text| split(text)).rfind(|(key, _)| *key == SYNC_WAIT)?;
+    Some(format!("SET SESSION wsrep_sync_wait = {value}"))
+}
+
+/// The settings that come before a scenario's own.
+fn defaults(like: Option<Like>, real: &[Service]) -> Vec<String> {
+    let is_real_galera = like == Some(Like::Galera) && real.contains(&Service::Sql);
+    [NO_MOUNT].into_iter().chain(is_real_galera.then_some(NO_SNAPSHOT_ISOLATION)).map(str::to_owned).collect()
 }
 
 /// True if the setting lets Plait imitate a program that runs itself.
@@ -163,7 +184,8 @@ pub fn settings(
         scenario.settings.iter().map(|(line, text)| (Some(line), text.clone())).collect();
     placed.extend(of_nodes.into_iter().map(|text| (None, text)));
     placed.retain(|(_, text)| {
-        !is_imitation(text, real) && !scenario.like.is_some_and(|like| like.decides(split(text).0))
+        let (key, _) = split(text);
+        !is_imitation(text, real) && key != SYNC_WAIT && !scenario.like.is_some_and(|like| like.decides(key))
     });
 
     let (lines, flags): (Vec<_>, Vec<String>) = placed.into_iter().unzip();
@@ -181,5 +203,5 @@ pub fn settings(
         let accepted = (0..flags.len()).rfind(|count| check_values(place, &keys, &flags[..*count]).is_ok());
         return Err(locate(accepted.unwrap_or_default(), fail));
     }
-    Ok([vec![NO_MOUNT.to_owned()], flags, of_servers].concat())
+    Ok([defaults(scenario.like, real), flags, of_servers].concat())
 }

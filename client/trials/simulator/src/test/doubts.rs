@@ -88,7 +88,27 @@ impl Sql {
         self.contended(|it| takings(it) > 0).filter(|_| takers.count() > 1)
     }
 
-    /// The first stored program or block that has two statements with shared data, or one in a loop.
+    /// The names of the procedures that a function or a trigger may call, directly or through others.
+    fn nested_procedures(&self) -> BTreeSet<&str> {
+        let procedures: BTreeSet<&str> = self
+            .all()
+            .filter_map(Statement::creates)
+            .filter(|it| it.0 == "PROCEDURE")
+            .map(|it| it.1)
+            .collect();
+
+        // Each round finds one more level of calls.
+        let mut nested = BTreeSet::new();
+        for _ in &procedures {
+            let callers: Vec<&Statement> = self.running().filter(|it| is_nested(it, &nested)).collect();
+            nested.extend(
+                callers.into_iter().flat_map(Statement::words).filter(|word| procedures.contains(word)),
+            );
+        }
+        nested
+    }
+
+    /// The first program that runs inside a statement, and has two statements with shared data, or one in a loop.
     fn divisible_program(&self) -> Option<&Place> {
         let of_kinds = |kinds: &[&str]| -> BTreeSet<&str> {
             self.all()
@@ -125,11 +145,19 @@ impl Sql {
             routines.extend(names);
         }
 
+        let nested = self.nested_procedures();
         self.contended(|it| {
             let has_loop = ["END LOOP", "END WHILE", "END REPEAT", "END FOR"].iter().any(|end| it.has(end));
-            it.parts.len() > 1 && accesses(it, &routines) > usize::from(!has_loop)
+            is_nested(it, &nested) && it.parts.len() > 1 && accesses(it, &routines) > usize::from(!has_loop)
         })
     }
+}
+
+/// True if it defines a function, a trigger or one of these procedures.
+fn is_nested(statement: &Statement, procedures: &BTreeSet<&str>) -> bool {
+    statement.creates().is_some_and(|(kind, name)| {
+        ["FUNCTION", "TRIGGER"].contains(&kind) || kind == "PROCEDURE" && procedures.contains(name)
+    })
 }
 
 fn changes_definition(statement: &Statement) -> bool {
@@ -185,7 +213,7 @@ pub fn not_explored(scenario: &Scenario) -> Vec<String> {
     let mut doubts = Vec::new();
     if let Some(place) = Sql::of(scenario).divisible_program() {
         doubts.push(format!(
-            "not tried: a switch between the statements of a stored program ({place}); write them as steps"
+            "not tried: a switch between the statements inside a function or a trigger ({place}); write them as steps"
         ));
     }
 

@@ -1,6 +1,7 @@
 //! Explores one scenario on each server, and saves its findings.
 
 use super::results::FileResult;
+use super::variants::{self, Variant};
 use super::verdict::{self, Explored};
 use super::{doubts, files, servers};
 use crate::progress::Progress;
@@ -40,7 +41,14 @@ fn bounds(args: &Args, sessions: &Sessions, mut faults: Vec<FaultKind>) -> Bound
     bounds
 }
 
-fn save(args: &Args, path: &Path, name: &str, sessions: &Sessions, finding: &Finding) -> Res<PathBuf> {
+fn save(
+    args: &Args,
+    path: &Path,
+    name: &str,
+    sessions: &Sessions,
+    finding: &Finding,
+    settings: &[String],
+) -> Res<PathBuf> {
     let folder = Path::new(args.save.as_deref().unwrap_or(files::FINDINGS));
     std::fs::create_dir_all(folder).map_err(|why| files::unwritable(folder, why))?;
 
@@ -55,7 +63,7 @@ fn save(args: &Args, path: &Path, name: &str, sessions: &Sessions, finding: &Fin
     }
 
     let relocate = |source: &str| files::relative(folder, &files::source(path, source)).display().to_string();
-    let text = finding.scenario(sessions, &args.settings(), &relocate);
+    let text = finding.scenario(sessions, settings, &relocate);
     std::fs::write(&file, text).map_err(|why| files::unwritable(&file, why))?;
     Ok(file)
 }
@@ -73,27 +81,47 @@ struct Explorer<'a> {
 impl Explorer<'_> {
     fn explore(&self, scenario: &Arc<Scenario>, time: Duration, finding_name: &str) -> Res<Explored> {
         let args = self.args;
-        let simulator = Simulator::new(scenario, &args.settings(), self.bug)?;
         let sessions = Arc::new(Sessions::of(scenario.clone())?);
         let bounds = bounds(args, &sessions, self.faults.clone());
         let threads = args.jobs.or(std::thread::available_parallelism().ok()).map_or(1, usize::from);
 
-        let limits = Limits { threads, time };
-        let exploration = plait_explore::explore(&simulator, &sessions, &bounds, limits, &Progress::begin())?;
+        // Each further variant gets the time that is left.
+        let began = Instant::now();
+        let search = |settings: &[String], time| {
+            let simulator = Simulator::new(scenario, settings, self.bug)?;
+            plait_explore::explore(
+                &simulator,
+                &sessions,
+                &bounds,
+                Limits { threads, time },
+                &Progress::begin(),
+            )
+        };
+        let again = |settings: &[String]| search(settings, time.saturating_sub(began.elapsed()));
+        let Variant { result: exploration, settings, server, doubt } =
+            variants::deciding(args, scenario, search(&args.settings(), time)?, again)?;
+
         let saved = match &exploration.verdict {
-            SearchVerdict::Invalid(finding) => Some(save(args, self.path, finding_name, &sessions, finding)),
+            SearchVerdict::Invalid(finding) => {
+                Some(save(args, self.path, finding_name, &sessions, finding, &settings))
+            }
             _ => None,
         };
 
         let mut untried = self.untried.clone();
+        if matches!(exploration.verdict, SearchVerdict::Valid) {
+            untried.extend(exploration.hazards.doubts());
+        }
         let names_expiry = args.faults.as_ref().is_some_and(|list| list.contains("expire"));
         if names_expiry && sessions.must_be_serial() && !exploration.expiring_keys.is_empty() {
             untried
                 .push("not tried: the expiry of a key, because no serial run has one; add a `check>`".into());
         }
 
-        let differences = servers::differences(args, scenario);
-        Ok(Explored { sessions, bounds, exploration, saved, untried, differences })
+        let mut differences = servers::differences(args, scenario);
+        differences.extend(doubt);
+        let has_both_servers = variants::has_both_servers(args, scenario);
+        Ok(Explored { sessions, bounds, exploration, saved, untried, differences, has_both_servers, server })
     }
 }
 

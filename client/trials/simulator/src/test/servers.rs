@@ -1,7 +1,8 @@
 //! Chooses the servers on which a scenario is tested, and compares one run of it on them.
 
-use super::doubts;
 use super::results::{FileResult, verdict, worst};
+use super::variants::Variant;
+use super::{doubts, variants};
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Res};
 use plait_explore::WrittenRun;
@@ -39,6 +40,11 @@ pub fn ask_real_server(like: Like, file: &str) -> String {
     format!("To ask the real server, for one order of the steps: plait test --live --like {like} {file}")
 }
 
+/// The sentence for a result that only one of `innodb`'s two servers has.
+pub fn only_on(server: &str) -> String {
+    format!("Of the two servers of innodb, only {server} has this result.")
+}
+
 fn one_line(text: &str) -> String {
     let first = text.lines().next().unwrap_or_default().split("  # ").next().unwrap_or_default();
     if text.lines().nth(1).is_some() { format!("{first} …") } else { first.to_owned() }
@@ -54,6 +60,8 @@ fn mismatch_text(Mismatch { place, what, expected, actual, .. }: &Mismatch) -> S
 /// The run on one server.
 struct Row {
     like: Like,
+    /// The one of `innodb`'s two servers that has this result.
+    server: Option<&'static str>,
     code: Option<Code>,
     text: String,
     mismatch: Option<Mismatch>,
@@ -61,18 +69,37 @@ struct Row {
 }
 
 impl Row {
-    fn of(args: &Args, scenario: &Scenario, run: Res<WrittenRun>) -> Row {
-        let differences = differences(args, scenario);
-        let (code, text, mismatch) = match run.map(|run| run.mismatch) {
-            Err(fail) => (Some(Code::Unknown), format!("unknown: {}", fail.what), None),
-            Ok(mismatch) if !differences.is_empty() => {
+    fn of(args: &Args, scenario: &Scenario, run: Res<Variant<WrittenRun>>) -> Row {
+        let like = like_of(scenario);
+        let mut differences = differences(args, scenario);
+        let Variant { result: WrittenRun { mismatch, hazards, .. }, server, doubt, .. } = match run {
+            Ok(run) => run,
+            Err(fail) => {
+                let text = format!("unknown: {}", fail.what);
+                return Row {
+                    like,
+                    server: None,
+                    code: Some(Code::Unknown),
+                    text,
+                    mismatch: None,
+                    differences,
+                };
+            }
+        };
+
+        differences.extend(doubt);
+        if mismatch.is_none() {
+            differences.extend(hazards.doubts());
+        }
+        let (code, text, mismatch) = match mismatch {
+            _ if !differences.is_empty() => {
                 let seen = mismatch.as_ref().map_or("passes".to_owned(), mismatch_text);
                 (Some(Code::Unknown), format!("unknown: the imitation {seen}"), None)
             }
-            Ok(Some(mismatch)) => (Some(Code::Invalid), mismatch_text(&mismatch), Some(mismatch)),
-            Ok(None) => (None, "ok".to_owned(), None),
+            Some(mismatch) => (Some(Code::Invalid), mismatch_text(&mismatch), Some(mismatch)),
+            None => (None, "ok".to_owned(), None),
         };
-        Row { like: like_of(scenario), code, text, mismatch, differences }
+        Row { like, server, code, text, mismatch, differences }
     }
 }
 
@@ -96,18 +123,24 @@ pub fn run_on_each(
     scenario: &Arc<Scenario>,
     own: WrittenRun,
     is_updated: bool,
-    run: impl Fn(&Arc<Scenario>) -> Res<WrittenRun>,
+    run: impl Fn(&Arc<Scenario>, &[String]) -> Res<WrittenRun>,
 ) -> FileResult {
     // A scenario about a cluster makes no claim about one server.
     let mut others = others(args, scenario);
     let for_cluster = scenario.line_for_cluster().filter(|_| !others.is_empty());
     others.retain(|it| for_cluster.is_none() || like_of(it) != Like::Innodb);
 
-    let mut rows: Vec<Row> = others.iter().map(|it| Row::of(args, it, run(it))).collect();
-    rows.push(Row::of(args, scenario, Ok(own)));
+    let row = |scenario: &Arc<Scenario>, usual: Res<WrittenRun>| {
+        let variant = usual
+            .and_then(|usual| variants::deciding(args, scenario, usual, |settings| run(scenario, settings)));
+        Row::of(args, scenario, variant)
+    };
+    let mut rows: Vec<Row> = others.iter().map(|it| row(it, run(it, &args.settings()))).collect();
+    rows.push(row(scenario, Ok(own)));
     let deciding = worst(&rows, |row| row.code);
 
     let mut lines = row_lines(&rows);
+    lines.extend(rows.iter().filter_map(|row| row.server).map(only_on));
     lines.extend(
         for_cluster.map(|place| format!("not for innodb, because line {} needs a cluster", place.line)),
     );
@@ -122,7 +155,7 @@ pub fn run_on_each(
     result.details["like"] = json!(deciding.like);
     result.details["servers"] = rows
         .iter()
-        .map(|row| json!({ "like": row.like, "verdict": verdict(row.code), "what": row.text, "doubts": row.differences }))
+        .map(|row| json!({ "like": row.like, "server": row.server, "verdict": verdict(row.code), "what": row.text, "doubts": row.differences }))
         .collect();
     result
 }

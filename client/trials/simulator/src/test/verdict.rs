@@ -1,13 +1,14 @@
 //! Words the verdict of exploring: a headline, a row for each server, a finding or the bounds, and the errors that were met.
 
 use super::results::{FileResult, verdict, worst};
-use super::servers::{CHOOSE_SERVER, ask_real_server};
+use super::servers::{CHOOSE_SERVER, ask_real_server, only_on};
+use super::variants::SERVERS;
 use plait_cli::say::wrap;
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Res};
 use plait_control::text::{count, counted, quoted};
 use plait_explore::{Bounds, Cause, ErrorTally, Exploration, FaultKind, Finding, SearchVerdict, Sessions};
-use plait_scenario::{Event, Like};
+use plait_scenario::{Answer, Event, Like};
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -25,6 +26,9 @@ pub struct Explored {
     pub untried: Vec<String>,
     /// The scenario meets these differences from the real server, so even a finding proves nothing about that.
     pub differences: Vec<String>,
+    /// True if there was a search on each of `innodb`'s two servers. `server` names this one's, if the other has a better result.
+    pub has_both_servers: bool,
+    pub server: Option<&'static str>,
 }
 
 /// A server, with its search or the reason why there is none.
@@ -104,6 +108,7 @@ impl Explored {
         });
         let mut details = json!({
             "like": self.bounds.like,
+            "server": self.server,
             "verdict": verdict(self.code()),
             "doubts": self.doubts().collect::<Vec<_>>(),
             "runs": runs,
@@ -140,7 +145,19 @@ impl Explored {
                         Correct the check, or give the sessions the conditions that your program has, with WHERE.";
             lines.push(wrap(text, WIDTH));
         } else if finding.cause == Cause::NotSerial {
-            lines.push("If you need less than a serial run, say what must hold with a `check>`.".into());
+            lines.push(match self.sessions.scenario.forbidden.first() {
+                None => "If you need less than a serial run, say what must hold with a `check>`.".into(),
+                Some(rule) => format!(
+                    "`{rule}` says nothing about the data. If you need less than a serial run, add a check of the data."
+                ),
+            });
+        }
+
+        if finding.history.iter().filter_map(Event::answered).any(|(_, answer)| *answer == Answer::Pauses) {
+            lines.push(
+                "A procedure pauses after each statement that others can notice, and CONTINUE lets it go on."
+                    .into(),
+            );
         }
 
         if finding.history.iter().any(|event| matches!(event, Event::Step { is_simultaneous: true, .. })) {
@@ -199,6 +216,9 @@ impl Explored {
             [] => "none".to_owned(),
             words => format!("one in a run ({}), before, inside or after a step", words.join(", ")),
         };
+        let [(_, first), (_, second)] = SERVERS;
+        let nodes =
+            if self.has_both_servers { format!("{nodes}, as {first} and again as {second}") } else { nodes };
         vec![self.orders_text(), format!("  nodes:  {nodes}"), format!("  faults: {faults}")]
     }
 
@@ -343,6 +363,7 @@ pub fn of(args: &Args, rows: &[Row]) -> FileResult {
     if rows.len() > 1 {
         paragraphs[0].extend(rows.iter().map(row_line));
     }
+    paragraphs[0].extend(searches.iter().filter_map(|it| it.server).map(only_on));
 
     match deciding.1.as_ref().map(|it| (it, &it.exploration.verdict)) {
         Ok((told, SearchVerdict::Invalid(finding))) => {

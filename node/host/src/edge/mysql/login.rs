@@ -128,6 +128,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             tls_offered: self.shared.tls.is_some(),
             tls: self.stream.cipher(),
             draws: None,
+            steering: Default::default(),
         };
         self.ask(store::Request::Attach(Box::new(self.client.clone()))).await
     }

@@ -57,6 +57,28 @@ fn held_text(held: Option<LockMode>) -> &'static str {
 }
 
 impl RowLockTable {
+    /// The position of a session that InnoDB might choose in place of the `usual` victim, if the imitation asks for that one.
+    ///
+    /// InnoDB adds a transaction's kinds of locks to its rows. Their number is only estimated here, so a session is safe if it is
+    /// clearly heavier, or if both numbers are equal.
+    pub(super) fn other_victim(&mut self, cycle: &[u64], usual: usize) -> Option<usize> {
+        const MARGIN: u64 = 2;
+        if !self.imitates_mariadb {
+            return None;
+        }
+
+        let measure = |at: usize| {
+            let rows = self.transactions.get(&cycle[at]).map_or(0, |it| it.rows_written);
+            [rows, self.granted.kinds(cycle[at]) as u64]
+        };
+        let weight = |at: usize| measure(at).iter().sum::<u64>();
+        let is_near = |at: &usize| measure(*at) != measure(usual) && weight(*at) < weight(usual) + MARGIN;
+        let other = (0..cycle.len()).filter(is_near).min_by_key(|at| weight(*at));
+
+        self.had_other_victim |= other.is_some();
+        other.filter(|_| self.imitation.takes_other_victim)
+    }
+
     /// `cycle` begins with the victim. Each of its sessions waits for a key.
     pub(super) fn note_deadlock(&mut self, cycle: &[u64]) {
         let link = |(session, next): (&u64, &u64)| {

@@ -269,6 +269,14 @@ impl Granted {
         true
     }
 
+    /// The number of a session's pairs of an index and a mode. An insert has none, because InnoDB's lock is implicit.
+    pub fn kinds(&self, me: u64) -> usize {
+        let Some(holder) = self.holders.get(&me) else { return 0 };
+        let keys = holder.keys.iter().filter(|it| it.2 != LockMode::Insert);
+        let of_keys: BTreeSet<_> = keys.map(|(space, _, mode)| (space, mode.letter())).collect();
+        of_keys.len() + holder.spaces.len()
+    }
+
     /// The numbers of a session's locks, and of the rows that it has locked one by one.
     pub fn count(&self, me: u64) -> (usize, usize) {
         let Some(holder) = self.holders.get(&me) else { return (0, 0) };
