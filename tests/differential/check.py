@@ -32,7 +32,10 @@ if TYPE_CHECKING:
 # Each line has a seed, the digest of its scenario, and the digests of MariaDB's outcomes.
 RECORD = Path(__file__).with_name("record.txt")
 # These seeds fail on release 0.6.0, for causes that few scenarios meet.
-REGRESSION_SEEDS: list[int] = []
+REGRESSION_SEEDS = [
+    10028, 10033, 10045, 10066, 10102, 10107, 10134, 10209, 10215, 10320, 10330, 10379, 10390,
+    10395, 10511, 10569, 10635, 10636, 10757, 10773, 10789, 10884, 11204, 11326, 11347, 11574,
+]
 RECORDED_SEEDS = [*range(1, 401), *REGRESSION_SEEDS]
 WRITE_RECORD = "Run tests/differential/check.py --write-record."
 # The number of orders in which Plait runs a scenario. Most scenarios have 20 or 35.

@@ -11,6 +11,8 @@ from random import Random
 PRESENT = 20
 ABSENT = 40
 OTHER = 60
+# Only scenarios of two sessions use this key, because it is the third session's own.
+OTHER_ABSENT = 120
 RANGE = "BETWEEN 15 AND 45"
 # With fewer rows, MariaDB scans the whole table for a range, and locks it all.
 FENCES = [10, 30, 50, 70, 90, 110, 130, 131, 132, 133]
@@ -127,7 +129,9 @@ class Conflicts:
         # A foreign key joins a write of the parent in one session with a write of a child in another.
         if self.has_children and self.draw.random() < (0.8 if self.who == 2 else 0.2):
             return self.child_write()
-        return self.insert() if self.draw.random() < (0.7 if self.focus == ABSENT else 0.2) else self.searching_write()
+
+        insert_share = 0.7 if self.focus in (ABSENT, OTHER_ABSENT) else 0.2
+        return self.insert() if self.draw.random() < insert_share else self.searching_write()
 
     def searching_write(self) -> Write:
         search, condition = self.search()

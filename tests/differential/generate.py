@@ -12,7 +12,7 @@ from random import Random
 
 import conflicts
 import contexts
-from conflicts import Change, Conflicts, Read
+from conflicts import Change, Conflicts, Read, Write
 from contexts import Use
 from outline import Children, Client, Mode, Observer, Outline, Work
 
@@ -150,6 +150,55 @@ def draw_outline(draw: Random, count: int, change: Change | None) -> Outline:
     return Outline(tuple(observing), children)
 
 
+def draw_crossed(draw: Random) -> Outline:
+    """Each of two sessions writes a key, and then searches the other's. If both pass an open write, no order explains it."""
+    absent = [conflicts.ABSENT, conflicts.OTHER_ABSENT]
+    keys = draw.choice([absent, absent, [conflicts.PRESENT, conflicts.OTHER], [conflicts.PRESENT, conflicts.ABSENT]])
+    # At the other levels, gap locks hide a search that does not wait.
+    level = sometimes(draw, 0.6, LEVELS)
+    has_snapshot_isolation = draw.random() < 0.5
+
+    # Mostly both run the same program, as the workers of one application do.
+    first_program = draw.random()
+    second_program = first_program if draw.random() < 0.75 else draw.random()
+
+    clients = []
+    for who, program, written, searched in [(1, first_program, *keys), (2, second_program, *reversed(keys))]:
+        draw = Random(program)
+        write = draw_use(Conflicts(draw, written, who, has_children=False), Mode.TRANSACTION, write_share=1)
+        source = Conflicts(draw, searched, who, has_children=False)
+        locking_read = replace(source.read(), lock=draw.choice([" FOR UPDATE", " LOCK IN SHARE MODE"]))
+        search = Use(source.searching_write() if draw.random() < 0.4 else locking_read)
+        clients.append(Client(who, Mode.TRANSACTION, level, has_snapshot_isolation, (write, search), leaves_mark=True))
+    return Outline(tuple(clients), children=None)
+
+
+def draw_probe(draw: Random) -> Outline:
+    """One session reads a row in a context, and the other changes it. If the read lacks InnoDB's lock, an observer shows that."""
+    level = draw.choice(["REPEATABLE READ"] * 6 + ["READ COMMITTED"] * 3 + ["SERIALIZABLE"])
+    has_snapshot_isolation = draw.random() < 0.5
+
+    consumer = draw.choice(list(contexts.CONSUMERS))
+    carrier = draw.choice(CARRIERS_ON_ONE_TABLE if consumer.startswith("CREATE") else contexts.CARRIERS)
+    read = Conflicts(draw, conflicts.PRESENT, 1, has_children=False).read()
+    if draw.random() < 0.6:
+        read = replace(read, lock="")
+    use = read_in(read, sometimes(draw, 0.5, list(contexts.SHAPES)), consumer, carrier, is_undone=False)
+
+    mode = Mode.AUTOCOMMIT if consumer == "CREATE … SELECT" or draw.random() < 0.15 else Mode.TRANSACTION
+    effect = use.effect(1) if mode is Mode.AUTOCOMMIT else None
+    reader = Client(1, mode, level, has_snapshot_isolation, (use,), leaves_mark=not effect)
+
+    write = Use(Write("update by primary key", f"UPDATE t SET v = 12 WHERE id = {conflicts.PRESENT}"))
+    observer = Observer(effect or contexts.own_row(1))
+    writer = Client(2, Mode.TRANSACTION, "READ COMMITTED", has_snapshot_isolation, (write, observer), leaves_mark=True)
+
+    # An observer before the read begins the snapshot. It shows a read that is newer than that, and so has a needless lock.
+    if draw.random() < 0.3:
+        reader = replace(reader, work=(Observer(contexts.own_row(2)), use))
+    return Outline((reader, writer), children=None)
+
+
 def is_small(outline: Outline) -> bool:
     scenario = outline.scenario()
     lengths = [len(session.steps) for session in scenario.sessions]
@@ -161,6 +210,12 @@ def is_small(outline: Outline) -> bool:
 
 def generate(seed: int) -> Outline:
     draw = Random(seed)
+    # Free draws seldom have all that one fault needs, so four seeds in ten have a fixed frame.
+    if seed % 10 == 0:
+        return draw_crossed(draw)
+    if seed % 10 <= 3:
+        return draw_probe(draw)
+
     count = 3 if draw.random() < 0.04 else 2
     changes = [change for change in conflicts.CHANGES if change.keeps_fences or count == 2]
     change = draw.choice(changes) if draw.random() < 0.14 else None

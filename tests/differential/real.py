@@ -19,10 +19,12 @@ import pymysql
 from pymysql.constants import COMMAND
 from scenario import Answer, Outcome, Scenario, Session, Step, outcome_digest
 
-# A row that is newer than the snapshot, NOWAIT, a deadlock, and a table that is newer than the snapshot.
-RETRY_ERRORS = [1020, 1205, 1213, 1412]
+# A row that is newer than the snapshot, NOWAIT, a deadlock, KILL in place of a time-out, and a table that is newer.
+RETRY_ERRORS = [1020, 1205, 1213, 1317, 1412]
 LIMIT_S = 30
 GLANCE_S = 0.001
+# MariaDB has this much time to find a deadlock itself.
+DEADLOCK_S = 0.02
 MEMORY = Path("/dev/shm")
 
 
@@ -101,6 +103,12 @@ class Player:
         self.connection.ask("UNLOCK TABLES")
 
 
+def choices(players: list[Player]) -> list[int]:
+    """The sessions that can go on, or else those that wait. MariaDB finds no deadlock between a row lock and a metadata lock."""
+    ready = [at for at, player in enumerate(players) if player.is_ready()]
+    return ready or [at for at, player in enumerate(players) if player.pending]
+
+
 def cuts(session: Session, others_see_locks: bool) -> list[Session]:
     """The session, and each way in which a refusal can cut it short.
 
@@ -164,20 +172,28 @@ class Server:
         return numbers <= waiting and all_sleep()
 
     def settle(self, players: list[Player]) -> None:
-        """Returns once each step has its answer or waits for a lock, and some session can go on or all have ended."""
+        """Returns once each step has its answer or waits for a lock."""
         end = time.monotonic() + LIMIT_S
         while pending := [player for player in players if player.pending]:
             connections = [player.connection for player in pending]
-            answered, _, _ = select.select(connections, [], [], GLANCE_S)
+            can_go_on = any(player.is_ready() for player in players)
+            answered, _, _ = select.select(connections, [], [], GLANCE_S if can_go_on else DEADLOCK_S)
             for player in pending:
                 if player.connection in answered:
                     player.take_answer()
 
-            can_go_on = not answered and any(player.is_ready() for player in players)
-            if can_go_on and self.all_wait(pending) and not select.select(connections, [], [], 0)[0]:
+            if not answered and self.all_wait(pending) and not select.select(connections, [], [], 0)[0]:
                 return
             if time.monotonic() > end:
-                raise TimeoutError(f"these statements neither end nor wait for a session: {[it.pending[0] for it in pending]}")
+                raise TimeoutError(f"these statements neither end nor wait: {[it.pending[0] for it in pending]}")
+
+    def move(self, player: Player) -> None:
+        """Sends its next step, or ends its wait as a time-out would."""
+        if player.is_ready():
+            player.begin_step()
+        else:
+            self.monitor.ask(f"KILL QUERY {player.connection.inner.thread_id()}")
+            player.take_answer()
 
     def run(self, scenario: Scenario, sessions: tuple[Session, ...], orders: list[list[int]]) -> Outcome:
         """Takes the beginning of an order from `orders`, and runs it to an end. Each choice that it passes over adds another."""
@@ -185,14 +201,14 @@ class Server:
         given = orders.pop()
         order: list[int] = []
 
-        while ready := [at for at, player in enumerate(players) if player.is_ready()]:
+        while ready := choices(players):
             if len(order) >= len(given):
                 orders += [[*order, other] for other in ready[1:]]
             # The server may choose another victim of a deadlock than it did when this order was noted.
             is_given = len(order) < len(given) and given[len(order)] in ready
             order.append(given[len(order)] if is_given else ready[0])
 
-            players[order[-1]].begin_step()
+            self.move(players[order[-1]])
             self.settle(players)
 
         for player in players:
