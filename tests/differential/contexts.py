@@ -56,6 +56,8 @@ CARRIERS = [
     "body of a handler",
     "under a handler",
 ]
+# All statements of these belong to one transaction, also with autocommit.
+ATOMIC_CARRIERS = ["function in SELECT", "function in SET", "trigger"]
 
 # The set-up has each of these if a statement uses its name. `own` has two rows for each session.
 COMMON_OBJECTS = {
@@ -81,11 +83,15 @@ class Use:
     carrier: str = "plain"
     # True if the session then rolls back to a savepoint before it.
     is_undone: bool = False
+    # True if its carrier also inserts into `t`. That changes the locks of a read in a function or a trigger.
+    also_inserts: bool = False
 
     def features(self) -> list[str]:
         conflict = self.conflict
         kind = f"read by {conflict.kind}{conflict.lock}" if isinstance(conflict, Read) else conflict.kind
         context = [self.shape, self.consumer, self.carrier, "savepoint" if self.is_undone else "plain"]
+        if self.also_inserts:
+            context.append("before an insert")
         return [kind, *(part for part in context if part not in ("plain", "SELECT"))]
 
     def effect(self, who: int) -> str | None:
@@ -139,6 +145,8 @@ def render_read(use: Use, read: Read, name: str, who: int, is_autocommit: bool) 
     if use.consumer == "SELECT":
         # MariaDB wants INTO before a locking clause, so it goes before the query's first FROM outside of parentheses.
         statement = with_into(query)
+    if use.also_inserts:
+        statement = f"BEGIN {statement}; INSERT INTO t VALUES (80, 80, 80, 3); END"
     rendering = carry(carrier, statement, name, who, is_autocommit)
 
     if use.consumer == "RETURN":

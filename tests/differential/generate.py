@@ -187,15 +187,15 @@ def draw_probe(draw: Random) -> Outline:
 
     mode = Mode.AUTOCOMMIT if consumer == "CREATE … SELECT" or draw.random() < 0.15 else Mode.TRANSACTION
     effect = use.effect(1) if mode is Mode.AUTOCOMMIT else None
-    reader = Client(1, mode, level, has_snapshot_isolation, (use,), leaves_mark=not effect)
 
     write = Use(Write("update by primary key", f"UPDATE t SET v = 12 WHERE id = {conflicts.PRESENT}"))
     observer = Observer(effect or contexts.own_row(1))
     writer = Client(2, Mode.TRANSACTION, "READ COMMITTED", has_snapshot_isolation, (write, observer), leaves_mark=True)
 
     # An observer before the read begins the snapshot. It shows a read that is newer than that, and so has a needless lock.
-    if draw.random() < 0.3:
-        reader = replace(reader, work=(Observer(contexts.own_row(2)), use))
+    before = [Observer(contexts.own_row(2))] if draw.random() < 0.3 else []
+    use = replace(use, also_inserts=carrier in contexts.ATOMIC_CARRIERS and draw.random() < 0.5)
+    reader = Client(1, mode, level, has_snapshot_isolation, (*before, use), leaves_mark=not effect)
     return Outline((reader, writer), children=None)
 
 

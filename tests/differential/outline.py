@@ -124,7 +124,8 @@ class Client:
 
 def simpler_uses(use: Use) -> Iterator[Use]:
     uses = [
-        replace(use, carrier="plain"),
+        replace(use, carrier="plain", also_inserts=False),
+        replace(use, also_inserts=False),
         replace(use, shape="plain"),
         replace(use, consumer="SELECT"),
         replace(use, is_undone=False),
