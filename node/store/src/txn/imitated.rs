@@ -104,7 +104,7 @@ impl Txn {
     /// Requests MySQL's lock behind an ascending range of the primary key. It needs none if a row equals the upper bound.
     pub(super) fn end_range_as_mysql(&mut self, store: &Store, info: &TableInfo, edge: &[u8]) {
         let is_bound = |last: Vec<u8>| key::is_past(edge, &last) || edge == key::after(&last);
-        if self.locks_gaps() && !self.neighbour(store, info, None, edge, true).is_some_and(is_bound) {
+        if !self.neighbour(store, info, None, edge, true).is_some_and(is_bound) {
             self.lock_gap_above(store, info, None, edge);
         }
     }

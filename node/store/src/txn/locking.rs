@@ -498,7 +498,7 @@ impl Txn {
             }
             return;
         }
-        if self.locks_as_mysql && scan.index.is_none() && !scan.backwards {
+        if self.locks_as_mysql && keep && scan.index.is_none() && !scan.backwards {
             return self.end_range_as_mysql(store, info, edge);
         }
         let next = self.neighbour(store, info, scan.index, edge, scan.backwards);
