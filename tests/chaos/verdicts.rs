@@ -134,27 +134,132 @@ fn a_race_inside_a_step_is_found_or_makes_the_verdict_unknown() {
     is("invalid", ON_INNODB, &twice("", "a:cache> EXISTS k; SET k 1"), "No serial run");
     is("invalid", ON_INNODB, &twice("", "a:files> ls var; write var/f 1"), "No serial run");
 
+    let both = format!("PROCEDURE p() BEGIN START TRANSACTION; {one}; {two}; COMMIT; END");
+    is("valid", ON_INNODB, &twice(&format!("; CREATE {both}"), "a> CALL p()"), "Valid on innodb");
+
+    let log = "TABLE log (n INT); CREATE";
+    let nested = format!("PROCEDURE q() BEGIN {one}; {two}; END; CREATE PROCEDURE p() CALL q(); CREATE");
     let programs = [
-        (format!("PROCEDURE p() BEGIN START TRANSACTION; {one}; {two}; COMMIT; END"), "CALL p()"),
-        (format!("PROCEDURE p() IF EXISTS (SELECT 1 FROM t) THEN {one}; END IF"), "CALL p()"),
-        (format!("PROCEDURE q() {one}; CREATE PROCEDURE p() BEGIN CALL q(); CALL q(); END"), "CALL p()"),
-        (format!("PROCEDURE p(i INT) WHILE i < 2 DO {one}; SET i = i + 1; END WHILE"), "CALL p(0)"),
         (format!("FUNCTION f() RETURNS INT BEGIN {one}; {two}; RETURN 1; END"), "DO f()"),
+        (
+            format!(
+                "FUNCTION f(i INT) RETURNS INT BEGIN WHILE i < 2 DO {one}; SET i = i + 1; END WHILE; RETURN 1; END"
+            ),
+            "DO f(0)",
+        ),
+        (format!("{nested} FUNCTION f() RETURNS INT BEGIN CALL p(); RETURN 1; END"), "DO f()"),
+        (
+            format!("{log} TRIGGER g AFTER INSERT ON log FOR EACH ROW BEGIN {one}; {two}; END"),
+            "INSERT INTO log VALUES (1)",
+        ),
     ];
     for (program, step) in programs {
-        is(
-            "unknown",
-            ON_INNODB,
-            &twice(&format!("; CREATE {program}"), &format!("a> {step}")),
-            "stored program",
-        );
+        let scenario = twice(&format!("; CREATE {program}"), &format!("a> {step}"));
+        is("unknown", ON_INNODB, &scenario, "a function or a trigger");
     }
+
+    let long = format!("; CREATE PROCEDURE p(i INT) WHILE i < 60 DO {one}; SET i = i + 1; END WHILE");
+    let counted = twice(&long, "a> CALL p(0)") + "check> SELECT n FROM t WHERE n > 120";
+    is("unknown", &format!("{ON_INNODB} --preemptions 0"), &counted, "long procedures");
 
     let need = "; CREATE PROCEDURE need(ok INT) IF NOT ok THEN SIGNAL SQLSTATE '45000'; END IF; DELETE FROM t; DELETE FROM t";
     is("valid", ON_INNODB, &twice(need, &format!("a> CALL need(1)\n{DEPOSIT}")), "Valid on innodb");
 
     let two_values = format!("$ variables on\n{}", twice("", "a:cache> GET x; GET y INTO @x, @y"));
     is("unknown", ON_INNODB, &two_values, "before an INTO");
+}
+
+/// `a` locks in `t` and then the till, and `b` the till and then in `t`.
+fn around_till(first: &str, second: &str) -> String {
+    format!(
+        "setup> CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY, u INT UNIQUE, n INT); CREATE TABLE till (n INT)\n\
+         setup> INSERT INTO t VALUES (1, 1, 0), (2, 2, 0), (3, 3, 0), (4, 4, 0); INSERT INTO till VALUES (0)\n\
+         a> BEGIN; {first}\nb> BEGIN; UPDATE till SET n = n + 1\nb> {second}; COMMIT\n\
+         a> UPDATE till SET n = n + 1; COMMIT\ncheck> no deadlock"
+    )
+}
+
+#[test]
+fn a_finding_on_one_server_of_innodb_counts_and_names_it() {
+    let upsert = |u: u8| format!("INSERT INTO t (u) VALUES ({u}) ON DUPLICATE KEY UPDATE n = n + 1");
+    let ignore = |u: u8| format!("INSERT IGNORE INTO t (u) VALUES ({u})");
+    for scenario in [around_till(&upsert(1), &upsert(3)), around_till(&ignore(1), &ignore(3))] {
+        is("invalid", ON_INNODB, &scenario, "only MySQL 8.4");
+        is("invalid", "--like innodb", &scenario, "only MySQL 8.4");
+        is("valid", &format!("{ON_INNODB} --set simulator.server=mariadb"), &scenario, "Valid on innodb");
+    }
+
+    let range = around_till("UPDATE t SET n = 1 WHERE id BETWEEN 1 AND 2", "UPDATE t SET n = 1 WHERE id = 3");
+    is("invalid", ON_INNODB, &range, "only MariaDB 10.11");
+}
+
+#[test]
+fn a_difference_that_only_a_run_shows_makes_the_verdict_unknown() {
+    let table = "setup> CREATE TABLE t (id INT PRIMARY KEY, k INT, u INT, n INT, KEY (k), UNIQUE (u))\n\
+                 setup> INSERT INTO t VALUES (1, 1, 1, 0), (2, 2, 2, 0), (3, 3, 3, 0), (4, 4, 4, 0), (5, 5, 5, 0), (6, 6, 6, 0)";
+    let with = |a: &str, b: &str, rule: &str| {
+        format!("{table}\na> {a}\nb> {b}\ncheck> SELECT 1 FROM t WHERE n < 0\n{rule}")
+    };
+    let add = |rest: &str| format!("UPDATE t SET n = n + 1 WHERE {rest}");
+    let rule = "check> no deadlock";
+
+    is("unknown", ON_INNODB, &with(&add("k = 1 AND u < 3"), &add("id = 1"), ""), "another index");
+    let forced = "UPDATE t FORCE INDEX (k) SET n = n + 1 WHERE k = 1 AND u < 3";
+    is("valid", ON_INNODB, &with(forced, &add("id = 1"), ""), "Valid on innodb");
+
+    let reinsert = "BEGIN; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (7, 7, 1, 0); COMMIT";
+    for (a, b, reason) in [
+        (add("id < 4"), add("id > 1 ORDER BY id DESC"), "opposite orders"),
+        (add("k = 1"), "UPDATE t SET k = 9 WHERE id = 1".to_owned(), "opposite orders"),
+        (reinsert.to_owned(), add("id = 5"), "a deleted row"),
+        ("REPLACE INTO t VALUES (7, 7, 1, 0)".to_owned(), add("id = 5"), "a deleted row"),
+    ] {
+        is("unknown", ON_INNODB, &with(&a, &b, rule), reason);
+        is("valid", ON_INNODB, &with(&a, &b, ""), "Valid on innodb");
+    }
+
+    let upsert = "INSERT INTO t VALUES (7, 7, 1, 0) ON DUPLICATE KEY UPDATE n = n + 1";
+    is("unknown", ON_INNODB, &with(upsert, "INSERT INTO t VALUES (7, 7, 7, 0)", ""), "an upsert");
+    is("valid", ON_INNODB, &with(upsert, "INSERT INTO t VALUES (8, 8, 8, 0)", ""), "Valid on innodb");
+
+    let guarded = |rest: &str| format!("BEGIN; {}; {}; COMMIT", add("id = 6"), add(rest));
+    for (a, b) in [
+        (add("id < 4"), add("id > 1")),
+        (guarded("id < 4"), guarded("id > 1 ORDER BY id DESC")),
+        ("DELETE FROM t WHERE id = 1".to_owned(), "DELETE FROM t WHERE id = 1".to_owned()),
+    ] {
+        is("valid", ON_INNODB, &with(&a, &b, rule), "Valid on innodb");
+    }
+
+    let large = "setup> CREATE TABLE t (id INT PRIMARY KEY, text LONGTEXT); INSERT INTO t VALUES (1, ''), (2, '')\n\
+                 a@n1> UPDATE t SET text = REPEAT('x', 2500000)\nok 2\nb@n2> DO 1";
+    is("unknown", "--like galera", large, "a large write-set");
+}
+
+#[test]
+fn a_verdict_that_depends_on_a_doubtful_victim_is_unknown() {
+    // Both have written no row, and `b` has fewer locks.
+    let upgrade = format!(
+        "setup> {TABLE}; {ROWS}\na> BEGIN; SELECT n FROM t WHERE id = 1 LOCK IN SHARE MODE\n\
+         b> UPDATE t SET n = 1 WHERE id = 1\nwaits\na> UPDATE t SET n = 2 WHERE id = 1\nok\nb: error 1213"
+    );
+    is("unknown", "--like galera", &upgrade, "another victim");
+
+    let [one, two] = [1, 2].map(|id| format!("UPDATE t SET n = n + 1 WHERE id = {id}"));
+    let equals = format!(
+        "setup> {TABLE}; {ROWS}\na> BEGIN; {one}\nb> BEGIN; {two}\na> {two}\nwaits\nb> {one}\nerror 1213"
+    );
+    is("valid", "--like innodb", &equals, "on innodb");
+}
+
+#[test]
+fn a_rule_against_deadlocks_compares_no_count_of_select_into() {
+    let retested = format!(
+        "setup> {TABLE}; {ROWS}\na> UPDATE t SET n = 1 WHERE id = 1 AND n = 0\nb> SELECT id INTO @id FROM t WHERE id = 1 AND n = 0\n\
+         b> UPDATE t SET n = 2 WHERE id = @id AND n = 0\ncheck> no deadlock"
+    );
+    is("valid", ON_INNODB, &retested, "Valid on innodb");
+    is("invalid", ON_INNODB, &retested.replace("@id AND n = 0", "@id"), "add a check of the data");
 }
 
 #[test]

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Compares the verdicts of `--like innodb` and `--like galera` with those of real MariaDB and real Galera.
+"""Compares the verdicts of `--like innodb` and `--like galera` with those of real MariaDB, MySQL and Galera.
 
-    tests/imitations/compare.py [--first SEED] [--count N] [--record FILE]
+    tests/imitations/compare.py [--first SEED] [--count N] [--servers LIST] [--record FILE]
 
-It needs `plait` on PATH, and the programs of `plait up --real sql`. It exits with 1 if fewer than 99 % of the verdicts agree.
+It needs `plait` on PATH, the programs of `plait up --real sql`, and MySQL in $PLAIT_CACHES/mysql-8.4. It exits with 1 if fewer
+than 99 % of a server's verdicts agree, or if an imitation calls an invalid scenario valid.
 A valid scenario should also agree on whether it can get error 1213. That is reported, and has no bound.
 """
 
@@ -16,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from pathlib import Path
@@ -53,6 +55,25 @@ def mariadb(folder):
             server.kill()
 
 
+@contextmanager
+def mysql(folder: Path) -> Iterator[list[orders.Server]]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        port = listener.getsockname()[1]
+    (folder / "start.sql").write_text(START_SQL)
+
+    program = Path(os.environ["PLAIT_CACHES"], "mysql-8.4/bin/mysqld")
+    user = ["--user=root"] if os.geteuid() == 0 else []
+    common = [program, "--no-defaults", f"--datadir={folder}/data", f"--tmpdir={folder}", f"--log-error={folder}/log", *user]
+    subprocess.run([*common, "--initialize-insecure"], check=True)
+    own = [f"--port={port}", "--bind-address=127.0.0.1", f"--socket={folder}/socket", f"--init-file={folder}/start.sql"]
+
+    with subprocess.Popen([*common, *own, "--mysqlx=OFF", "--skip-log-bin", *(f"--{it}" for it in QUICK)]) as server:
+        try:
+            yield [connected(port)]
+        finally:
+            server.kill()
+
+
 def connected(port):
     end = time.monotonic() + START_LIMIT_S
     while True:
@@ -76,6 +97,14 @@ def galera(folder):
         plait("down", *place, "--wipe", check=False)
 
 
+# Each real server, with the options that choose its imitation.
+SERVERS = {
+    "mariadb": (mariadb, ["--like", "innodb", "--set", "simulator.server=mariadb"]),
+    "mysql": (mysql, ["--like", "innodb", "--set", "simulator.server=mysql"]),
+    "galera": (galera, ["--like", "galera"]),
+}
+
+
 def real_verdicts(start, scenarios):
     verdicts = {}
     with tempfile.TemporaryDirectory() as folder, start(Path(folder)) as servers:
@@ -86,11 +115,11 @@ def real_verdicts(start, scenarios):
     return verdicts
 
 
-def imitated_verdicts(like, scenarios):
+def imitated_verdicts(server, scenarios):
     with tempfile.TemporaryDirectory() as folder:
         for seed, scenario in scenarios.items():
             Path(folder, f"{seed}.plait").write_text(scenario.text())
-        options = ["--explore", "--faults", "none", "--like", like, "--json", "--save", f"{folder}/plait-findings"]
+        options = ["--explore", "--faults", "none", *SERVERS[server][1], "--json", "--save", f"{folder}/plait-findings"]
         results = json.loads(plait("test", *options, folder, check=False))["scenarios"]
 
     def verdict(result):
@@ -101,7 +130,7 @@ def imitated_verdicts(like, scenarios):
 
 
 def agreement(like, real, imitated):
-    """Prints the differences, and returns the share of the verdicts that agree."""
+    """Prints the differences, and returns whether the imitation is good enough."""
     differing = [seed for seed in real if real[seed] != imitated[seed]]
     wrong = [seed for seed in differing if {real[seed], imitated[seed]} != {"valid", "retry"}]
     for seed in differing:
@@ -110,28 +139,31 @@ def agreement(like, real, imitated):
     invalid = sum(verdict == "invalid" for verdict in real.values())
     print(f"{like}: {len(real) - len(wrong)} of {len(real)} verdicts agree ({invalid} are invalid)")
     print(f"{like}: {len(differing) - len(wrong)} more differ in error 1213")
-    return 1 - len(wrong) / len(real)
+
+    is_falsely_valid = any(real[seed] == "invalid" and imitated[seed] != "unknown" for seed in wrong)
+    return 1 - len(wrong) / len(real) >= AGREEING_MIN and not is_falsely_valid
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--first", type=int, default=1, help="the first seed")
     parser.add_argument("--count", type=int, default=400, help="the number of scenarios")
+    parser.add_argument("--servers", default=",".join(SERVERS), help="the real servers, separated by commas")
     parser.add_argument("--record", type=Path, help="write the scenarios with their real verdicts to this file")
     args = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     scenarios = {seed: draw.scenario(seed) for seed in range(args.first, args.first + args.count)}
+    servers = args.servers.split(",")
     with ThreadPoolExecutor(2) as pool:
-        innodb, cluster = pool.map(real_verdicts, [mariadb, galera], [scenarios, scenarios])
+        reals = dict(zip(servers, pool.map(lambda it: real_verdicts(SERVERS[it][0], scenarios), servers), strict=True))
 
     if args.record:
-        blocks = [f"# seed {seed}: innodb {innodb[seed]}, galera {cluster[seed]}\n{it.text()}" for seed, it in scenarios.items()]
-        args.record.write_text("\n".join(blocks))
+        headings = {seed: ", ".join(f"{server} {real[seed]}" for server, real in reals.items()) for seed in scenarios}
+        args.record.write_text("\n".join(f"# seed {seed}: {headings[seed]}\n{it.text()}" for seed, it in scenarios.items()))
 
-    reals = {"innodb": innodb, "galera": cluster}
-    shares = [agreement(like, real, imitated_verdicts(like, scenarios)) for like, real in reals.items()]
-    sys.exit(0 if min(shares) >= AGREEING_MIN else 1)
+    passed = [agreement(server, real, imitated_verdicts(server, scenarios)) for server, real in reals.items()]
+    sys.exit(0 if all(passed) else 1)
 
 
 if __name__ == "__main__":

@@ -27,22 +27,29 @@ def ask(cursor, statement):
 
 
 class Server:
-    """One MariaDB, or one node of Galera, with a connection for each session and one that watches them."""
+    """One MariaDB or MySQL, or one node of Galera, with a connection for each session and one that watches them."""
 
     def __init__(self, port):
         self.monitor = connect(port)
         self.cursors = {name: connect(port) for name in ["ada", "ben"]}
+        self.is_mysql = "MariaDB" not in self.monitor.connection.get_server_info()
         ask(self.monitor, "SET foreign_key_checks = 0")
 
+    def listed_waiters(self) -> int:
+        # MySQL's status leaves out a transaction that has only read.
+        if self.is_mysql:
+            return ask(self.monitor, "SELECT COUNT(DISTINCT requesting_thread_id) FROM performance_schema.data_lock_waits")[0][0]
+        return ask(self.monitor, "SHOW ENGINE INNODB STATUS")[0][2].rsplit("\nTRANSACTIONS\n")[-1].count("\nLOCK WAIT")
+
     def waiters(self):
-        transactions = ask(self.monitor, "SHOW ENGINE INNODB STATUS")[0][2].rsplit("\nTRANSACTIONS\n")[-1]
+        listed = self.listed_waiters()
         counted = int(ask(self.monitor, "SHOW GLOBAL STATUS LIKE 'Innodb_row_lock_current_waits'")[0][1])
 
         # A session still shows this state when it has got the lock, until its thread runs.
         waiting = [process[0] for process in ask(self.monitor, "SHOW PROCESSLIST") if process[6] == "User lock"]
         [[holder]] = ask(self.monitor, "SELECT IS_USED_LOCK('a')")
         named = sum(holder not in (None, session) for session in waiting)
-        return min(counted, transactions.count("\nLOCK WAIT")) + named
+        return min(counted, listed) + named
 
     def catch_up(self):
         ask(self.monitor, "SET STATEMENT wsrep_sync_wait = 1 FOR SELECT 1")

@@ -147,6 +147,7 @@ fn a_line_that_the_target_cannot_do_is_refused_before_the_run() {
         ("--live", "$ up --set galera_compt=on", "did you mean `galera_compat`"),
         ("--live", "$ up --set limits.lease=soon", "limits.lease"),
         ("--live", "$ up --set nodes=1", "three nodes"),
+        ("--live", "ada> CONTINUE", "pause a procedure"),
         ("--real=sql", "$ up --set read=local", "no effect on MariaDB Galera"),
     ];
 

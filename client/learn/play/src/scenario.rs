@@ -90,7 +90,7 @@ impl Simulator {
             rules.set(text)?;
         }
 
-        rules.steering.lists_locks = scenario.forbids_deadlocks();
+        rules.steering.lists_locks = scenario.forbids_deadlocks() || scenario.may_upsert();
 
         let options = Options { bug: zoo::world_bug(bug), ..Options::default() };
         Ok(Simulator { rules, options, image: None, shift_us: 0 })

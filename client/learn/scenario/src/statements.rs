@@ -128,6 +128,14 @@ impl Step {
 }
 
 impl Scenario {
+    /// True if a session may run REPLACE or ON DUPLICATE KEY UPDATE.
+    pub fn may_upsert(&self) -> bool {
+        self.setup
+            .iter()
+            .chain(self.steps())
+            .any(|step| step.has_keyword("DUPLICATE") || step.has_keyword("REPLACE"))
+    }
+
     /// The statements of the set-up that define what the sessions and the checks use, directly or through other definitions.
     pub fn reached_setup(&self) -> Vec<Statement> {
         let name = |word: &str| word.trim_matches('"').to_owned();

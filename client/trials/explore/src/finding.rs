@@ -35,7 +35,7 @@ impl Draft {
     }
 
     fn push_step(&mut self, prefix: &str, step: &Step, expected: &Expected) {
-        self.0.push((Some(step.place.line), format!("{prefix}{step}")));
+        self.0.push((Some(step.place.line).filter(|_| !step.is_quit()), format!("{prefix}{step}")));
         if expected.is_given() {
             self.push(expected.text());
         }
@@ -52,18 +52,21 @@ impl Draft {
     }
 
     /// Replaces the number in a sentence's first "line N" by that of the same step here. The draft follows `above` lines.
+    ///
+    /// If that line has become several steps, the sentence is about the last one that was sent.
     fn renumbered(&self, sentence: &str, above: usize) -> String {
+        let mut renumbered = sentence.to_owned();
         let mut number = above + 1;
         for (origin, text) in &self.0 {
             let old = origin.map(|line| format!(" in line {line} "));
             if let Some(old) =
                 old.filter(|old| sentence.find(old).is_some_and(|at| Some(at) == sentence.find(" in line ")))
             {
-                return sentence.replacen(&old, &format!(" in line {number} "), 1);
+                renumbered = sentence.replacen(&old, &format!(" in line {number} "), 1);
             }
             number += text.split('\n').count();
         }
-        sentence.to_owned()
+        renumbered
     }
 
     fn push_settings(&mut self, scenario: &Scenario, overrides: &[String]) {
@@ -80,6 +83,10 @@ impl Draft {
 
     fn push_event(&mut self, event: &Event) {
         match event {
+            Event::Step { step, answer: Answer::Skipped, .. } => {
+                self.push(step);
+                self.push_answer("", event);
+            }
             Event::Step { step, answer, variables, is_simultaneous, .. } => {
                 self.push_step(if *is_simultaneous { "& " } else { "" }, step, &Expected::default());
                 if step.is_worth_showing(answer) || !variables.is_empty() {

@@ -14,6 +14,7 @@ const QUOTED_CHARS_MAX: usize = 60;
 enum Hazard {
     OtherIndex,
     DeletedEntry,
+    ContestedUpsert,
     Pieces,
     TooManyLocks,
     LongProcedure,
@@ -30,6 +31,9 @@ impl Hazard {
                     "not imitated: the real servers lock the entry of a deleted row, which can add a deadlock ({step})"
                 )
             }
+            Hazard::ContestedUpsert => format!(
+                "not imitated: on the real servers, an upsert that has met a unique value leaves its primary key to others ({step})"
+            ),
             Hazard::Pieces => {
                 format!("not imitated: on Galera, a large write-set aborts the holders of locks too ({step})")
             }
@@ -84,6 +88,13 @@ fn meets_deleted_entry(traces: &[StepTrace]) -> Option<&StepTrace> {
     let mut deleted = BTreeMap::<(KeySpace, &[u8]), DeletedEntry>::new();
     for trace in traces {
         let session = trace.session.as_str();
+        for remark in &trace.remarks {
+            if let Remark::Removed(space, key) = remark {
+                let entry = DeletedEntry { remover: Some(session), visitors: BTreeSet::new() };
+                deleted.entry((*space, key)).or_insert(entry);
+            }
+        }
+
         for lock in locks_of(trace).iter().filter(|lock| lock.can_wait && lock.is_kept) {
             for (_, entry) in
                 deleted.iter_mut().filter(|((space, key), _)| *space == lock.space && lock.contains(key))
@@ -101,17 +112,28 @@ fn meets_deleted_entry(traces: &[StepTrace]) -> Option<&StepTrace> {
             }
         }
 
-        for remark in &trace.remarks {
-            if let Remark::Removed(space, key) = remark {
-                let entry = DeletedEntry { remover: Some(session), visitors: BTreeSet::new() };
-                deleted.entry((*space, key)).or_insert(entry);
-            }
-        }
         for entry in deleted.values_mut().filter(|_| !trace.leaves_open) {
             entry.remover.take_if(|remover| *remover == session);
         }
     }
     None
+}
+
+/// The first upsert that has met the unique value of another row, and whose own primary key another session inserts.
+///
+/// While such an upsert waits for that row, the imitation keeps the primary key for it, and later looks at it again.
+fn contested_upsert(traces: &[StepTrace]) -> Option<&StepTrace> {
+    let is_claim = |lock: &Lock| lock.mode == LockMode::Insert && lock.space.1.is_none();
+    let is_collision = |lock: &Lock| lock.mode == LockMode::Update && lock.space.1.is_some();
+    let all: Vec<(&StepTrace, Vec<Lock>)> = traces.iter().map(|trace| (trace, locks_of(trace))).collect();
+
+    let is_contested = |(trace, locks): &&(&StepTrace, Vec<Lock>)| {
+        let others = all.iter().filter(|(other, _)| other.session != trace.session);
+        let claimed: BTreeSet<&Lock> =
+            others.flat_map(|(_, locks)| locks).filter(|lock| is_claim(lock)).collect();
+        locks.iter().skip_while(|lock| !claimed.contains(lock)).any(is_collision)
+    };
+    all.iter().find(is_contested).map(|(trace, _)| *trace)
 }
 
 impl Hazards {
@@ -122,7 +144,10 @@ impl Hazards {
             return hazards;
         }
 
-        let mut met = Vec::from_iter(meets_deleted_entry(traces).map(|trace| (Hazard::DeletedEntry, trace)));
+        let mut met = Vec::from_iter(contested_upsert(traces).map(|trace| (Hazard::ContestedUpsert, trace)));
+        if scenario.forbids_deadlocks() {
+            met.extend(meets_deleted_entry(traces).map(|trace| (Hazard::DeletedEntry, trace)));
+        }
         for trace in traces {
             met.extend(trace.lacks_pauses.then_some((Hazard::LongProcedure, trace)));
             for remark in &trace.remarks {
@@ -131,9 +156,11 @@ impl Hazards {
                     Remark::Pieces if scenario.like == Some(Like::Galera) => {
                         met.push((Hazard::Pieces, trace))
                     }
-                    Remark::TooManyLocks => met.push((Hazard::TooManyLocks, trace)),
+                    Remark::TooManyLocks if scenario.forbids_deadlocks() => {
+                        met.push((Hazard::TooManyLocks, trace))
+                    }
                     Remark::OtherVictim => hazards.has_other_victim = true,
-                    Remark::Pieces | Remark::Lock(_) | Remark::Removed(..) => {}
+                    Remark::Pieces | Remark::TooManyLocks | Remark::Lock(_) | Remark::Removed(..) => {}
                 }
             }
         }
@@ -146,6 +173,10 @@ impl Hazards {
 
     pub(crate) fn of_explored_run(scenario: &Scenario, traces: &[StepTrace]) -> Hazards {
         let mut hazards = Hazards::of_written_run(scenario, traces);
+        if !scenario.forbids_deadlocks() {
+            return hazards;
+        }
+
         let mut held = BTreeMap::<&str, BTreeSet<Lock>>::new();
         for trace in traces {
             let earlier = held.entry(&trace.session).or_default();

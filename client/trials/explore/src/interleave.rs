@@ -352,7 +352,8 @@ impl Interleaving<'_> {
 
     /// Goes on when all sessions wait: lets time pass, or else heals the fault, or else gives up a step.
     async fn unblock(&mut self, waiting: &[usize]) -> Res<()> {
-        let struck = self.standing.and_then(|fault| fault.node);
+        // A slow node answers in the end. Healing it first would hide its stale rows from the session's later steps.
+        let struck = self.standing.filter(|fault| fault.kind != FaultKind::Slow).and_then(|fault| fault.node);
         let spared = waiting.iter().filter(|session| struck != Some(self.schedule.nodes[**session]));
         let steps: Vec<Arc<Step>> =
             spared.map(|session| self.step(*session, self.sent[*session] - 1)).collect();

@@ -3,8 +3,10 @@
 mod cache;
 mod errors;
 mod exploring;
+mod procedures;
 mod pruning;
 mod servers;
+mod stale;
 mod written;
 
 use plait_explore::{

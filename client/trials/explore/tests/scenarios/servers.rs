@@ -122,16 +122,21 @@ fn only_galera_can_lose_a_write_to_the_cache_or_read_a_stale_row() {
     finding(&on("galera", &lost), "cut");
 }
 
-/// Runs each `nth` scenario of the record, and returns those whose verdict on `like` differs from the real one.
-fn disagreements(like: &str, nth: usize) -> Vec<String> {
+/// Runs each `nth` scenario of the record, and returns those whose imitated verdict differs from that of the real `server`.
+fn disagreements(server: &str, nth: usize) -> Vec<String> {
+    let rules = if server == "galera" {
+        server.to_owned()
+    } else {
+        format!("innodb --set simulator.server={server}")
+    };
     let record = std::fs::read_to_string(repository().join("tests/fixtures/imitations.txt")).unwrap();
     let blocks: Vec<&str> = record.split("# seed ").skip(1).collect();
     assert_eq!(blocks.len(), 400);
 
     let differs = |block: &str| {
         let (heading, text) = block.split_once('\n').unwrap();
-        let real = heading.split_once(like).unwrap().1.split(',').next().unwrap().trim();
-        let imitated = match verdict(&on(like, text), "none") {
+        let real = heading.split_once(server).unwrap().1.split(',').next().unwrap().trim();
+        let imitated = match verdict(&on(&rules, text), "none") {
             SearchVerdict::Valid => "valid",
             SearchVerdict::Invalid(_) => "invalid",
             SearchVerdict::Unknown(_) => "unknown",
@@ -143,8 +148,52 @@ fn disagreements(like: &str, nth: usize) -> Vec<String> {
 
 #[test]
 fn innodb_gets_the_recorded_verdicts_of_mariadb() {
-    let differing = disagreements("innodb", 1);
+    let differing = disagreements("mariadb", 1);
     assert!(differing.len() <= 4, "{differing:#?}");
+}
+
+#[test]
+fn innodb_gets_the_recorded_verdicts_of_mysql() {
+    let differing = disagreements("mysql", 1);
+    assert!(differing.len() <= 4, "{differing:#?}");
+}
+
+/// Each line agrees with the locks that the two real servers list after its first statement.
+#[test]
+fn mariadb_and_mysql_have_their_own_locks() {
+    let setup = "setup> CREATE TABLE t (id INT PRIMARY KEY, k INT, u INT, v INT, KEY (k), UNIQUE (u))\n\
+                 setup> INSERT INTO t VALUES (10, 1, 10, 0), (20, 2, 20, 0), (30, 2, 30, 5), (40, 4, 40, 0), (50, 5, 50, 0), \
+                 (60, 6, 60, 0), (70, 7, 70, 0)";
+    let [row_20, row_30] = [20, 30].map(|id| format!("UPDATE t SET v = 9 WHERE id = {id}"));
+    let insert = |id: u8, u: u8| format!("INSERT INTO t VALUES ({id}, 9, {u}, 0)");
+    let committed = "COMMIT; SET TRANSACTION ISOLATION LEVEL READ COMMITTED; BEGIN; UPDATE t SET v = 1 WHERE k = 2 AND v = 5";
+    let undone =
+        "UPDATE t SET v = 1 WHERE id = 70; SAVEPOINT s; INSERT INTO t VALUES (15, 1, 15, 0); ROLLBACK TO s";
+
+    for (holder, other, waiting) in [
+        ("UPDATE t SET v = 1 WHERE id BETWEEN 10 AND 20", row_30.clone(), &["mariadb"][..]),
+        ("UPDATE t SET v = 1 WHERE id BETWEEN 10 AND 20", insert(25, 99), &["mariadb"]),
+        ("UPDATE t SET v = 1 WHERE id BETWEEN 15 AND 25", insert(27, 99), &["mariadb", "mysql"]),
+        ("UPDATE t SET v = 1 WHERE u = 20", insert(99, 15), &["mariadb"]),
+        (committed, row_20.clone(), &["mariadb"]),
+        ("INSERT IGNORE INTO t VALUES (15, 1, 20, 0)", insert(16, 99), &["mysql"]),
+        ("INSERT INTO t VALUES (95, 1, 20, 0) ON DUPLICATE KEY UPDATE v = 1", insert(99, 99), &["mysql"]),
+        ("INSERT INTO t VALUES (15, 1, 15, 0)", insert(16, 16), &[]),
+        (undone, insert(16, 99), &["mysql"]),
+        ("SELECT id FROM t WHERE k = 2 LOCK IN SHARE MODE", row_20.clone(), &[]),
+        (
+            "SELECT id FROM t WHERE k = 2 LOCK IN SHARE MODE",
+            "DELETE FROM t WHERE id = 20".into(),
+            &["mariadb", "mysql"],
+        ),
+        ("SELECT v FROM t WHERE k = 2 LOCK IN SHARE MODE", row_20.clone(), &["mariadb", "mysql"]),
+    ] {
+        for server in ["mariadb", "mysql"] {
+            let answer = if waiting.contains(&server) { "waits" } else { "ok" };
+            let steps = format!("{setup}\na> BEGIN; {holder}\nb> {other}\n{answer}\na> ROLLBACK");
+            passes(&on(&format!("innodb --set simulator.server={server}"), &steps));
+        }
+    }
 }
 
 #[test]

@@ -205,3 +205,16 @@ pub fn settings(
     }
     Ok([defaults(scenario.like, real), flags, of_servers].concat())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_real_galera_begins_without_snapshot_isolation() {
+        let is_off =
+            |like, real: &[Service]| defaults(like, real).iter().any(|it| it == NO_SNAPSHOT_ISOLATION);
+        assert!(is_off(Some(Like::Galera), &[Service::Sql]));
+        assert!(!is_off(Some(Like::Galera), &[Service::Cache]) && !is_off(None, &[Service::Sql]));
+    }
+}
