@@ -17,6 +17,7 @@ mod forced;
 mod laggards;
 mod limits;
 mod lockers;
+mod meetings;
 mod models;
 mod names;
 mod recoveries;

@@ -279,8 +279,18 @@ impl Bug {
                 | store::Bug::SharedMarkTooShort
                 | store::Bug::IntentionNotTaken
                 | store::Bug::ParentNotTold
+                | store::Bug::ParentAllowsUpdate
                 | store::Bug::ReaderNotCertified,
             ) => "lockers",
+            Bug::Store(
+                store::Bug::OpenWriteHidden
+                | store::Bug::SilentNodeNotFenced
+                | store::Bug::CommitDuringQuestionMissed
+                | store::Bug::AskersPassEachOther
+                | store::Bug::AskersWaitForEver
+                | store::Bug::ReaderLocksNotChecked
+                | store::Bug::DefinitionIgnoresLocks,
+            ) => "meetings",
             Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
             Bug::Store(
@@ -366,7 +376,7 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
         S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
         S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
-        S::WaiterForgotten | S::DeadlockUnseen => &["stall"],
+        S::WaiterForgotten | S::DeadlockUnseen | S::AskersWaitForEver => &["stall"],
         S::RowGrantedEarly => &["queue"],
         S::ParentNotCertified => &["orders"],
         S::LockNotFenced => &["count", "model"],
@@ -391,7 +401,14 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         | S::SharedMarkTooShort
         | S::IntentionNotTaken
         | S::ParentNotTold
+        | S::ParentAllowsUpdate
         | S::ReaderNotCertified => &["model"],
+        S::OpenWriteHidden
+        | S::SilentNodeNotFenced
+        | S::CommitDuringQuestionMissed
+        | S::AskersPassEachOther
+        | S::ReaderLocksNotChecked
+        | S::DefinitionIgnoresLocks => &["one-server"],
         S::ImportForgetsMarks => &["chain", "state"],
         S::FailedStatementStays
         | S::VictimStaysOpen

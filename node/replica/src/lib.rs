@@ -24,6 +24,7 @@ mod files;
 mod first_checkpoint;
 pub mod generations;
 mod head;
+mod inquiries;
 mod lag;
 mod locks;
 mod mail;

@@ -1,12 +1,13 @@
 //! Frames between nodes. A frame carries bytes from a component of one node to the same component of another.
 //!
-//! Consensus, snapshots, file contents and row queues each have their own messages. A frame begins with the format and
+//! Consensus, snapshots, file contents, row queues and inquiries each have their own messages. A frame begins with the format and
 //! the number of the component.
 //! Invariant: a damaged frame is refused. Its last four bytes are the CRC-32C of all preceding bytes. (TCP's
 //! own checksum has only 16 bits, and a proxy or a network card may recompute it over damaged bytes.)
 
 use crate::event::Event;
 use crate::files::contents::Message as Contents;
+use crate::inquiries;
 use crate::node::Replica;
 use crate::row_queues::Message as RowQueues;
 use crate::space::SpaceReport;
@@ -23,6 +24,7 @@ pub enum Frame {
     Snapshot(Transfer),
     Contents(Contents),
     RowQueues(RowQueues),
+    Inquiry(plait_sql::inquiries::Message),
     /// Whether the sender's checkpoints lag. From protocol 9 on. Release 0.3.0 sends no report, and ignores its bytes.
     Lag(bool, Option<SpaceReport>),
 }
@@ -32,6 +34,7 @@ const SNAPSHOT: u8 = 2;
 const CONTENTS: u8 = 3;
 const ROW_QUEUES: u8 = 4;
 const LAG: u8 = 5;
+const INQUIRY: u8 = 6;
 const SUM_BYTES: usize = 4;
 
 impl Frame {
@@ -45,7 +48,7 @@ impl Frame {
             Frame::Consensus(envelope) => envelope.size(),
             Frame::Snapshot(message) => message.size(),
             Frame::Contents(message) => message.size(),
-            Frame::RowQueues(_) | Frame::Lag(..) => 0,
+            Frame::RowQueues(_) | Frame::Inquiry(_) | Frame::Lag(..) => 0,
         };
         let mut w = Writer::with_capacity(size);
         w.u16(protocol);
@@ -54,6 +57,7 @@ impl Frame {
             Frame::Snapshot(message) => message.encode(w.u8(SNAPSHOT)),
             Frame::Contents(message) => message.encode(w.u8(CONTENTS)),
             Frame::RowQueues(message) => message.encode(w.u8(ROW_QUEUES)),
+            Frame::Inquiry(message) => inquiries::encode(message, w.u8(INQUIRY)),
             Frame::Lag(lags, report) => {
                 w.u8(LAG).bool(*lags);
                 if let Some(report) = report {
@@ -99,6 +103,7 @@ impl Frame {
             SNAPSHOT => Frame::Snapshot(Transfer::decode(r, bytes)?),
             CONTENTS => Frame::Contents(Contents::decode(r, bytes)?),
             ROW_QUEUES => Frame::RowQueues(RowQueues::decode(r)?),
+            INQUIRY => Frame::Inquiry(inquiries::decode(r)?),
             LAG => match r.bool()? {
                 lags if r.left() == 0 => Frame::Lag(lags, None),
                 lags => Frame::Lag(lags, Some(SpaceReport { capacity: r.varint()?, is_crowded: r.bool()? })),
@@ -111,7 +116,11 @@ impl Frame {
     pub fn messages(&self) -> &[plait_consensus::Message] {
         match self {
             Frame::Consensus(envelope) => &envelope.messages,
-            Frame::Snapshot(_) | Frame::Contents(_) | Frame::RowQueues(_) | Frame::Lag(..) => &[],
+            Frame::Snapshot(_)
+            | Frame::Contents(_)
+            | Frame::RowQueues(_)
+            | Frame::Inquiry(_)
+            | Frame::Lag(..) => &[],
         }
     }
 }
@@ -125,6 +134,7 @@ impl Replica {
             Ok(Frame::Snapshot(message)) => self.transfer_received(now, from, message),
             Ok(Frame::Contents(message)) => self.contents_received(now, from, message),
             Ok(Frame::RowQueues(message)) => self.row_queues_received(now, from, message),
+            Ok(Frame::Inquiry(message)) => self.inquiry_received(now, from, message),
             Ok(Frame::Lag(lags, report)) => self.lag_received(now, from, lags, report),
             Err(why) => self.event(Event::FrameRefused { from, why: why.to_string() }),
         }
@@ -134,19 +144,35 @@ impl Replica {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use plait_base::{Index, MemberId};
+    use plait_base::{Index, MemberId, Seqno, Wall};
+    use plait_sql::inquiries::{Finding, Message, Question};
     use plait_sql::row_queues::Letter;
+    use plait_store::txn::Searched;
+    use plait_store::txn::locks::KeyRange;
 
     const N1: Slot = Slot::ALL[0];
 
-    fn frames() -> [Frame; 7] {
+    fn frames() -> [Frame; 9] {
         let (from, messages) =
             (Some(MemberId::first(N1)), vec![plait_consensus::Message::Join { nonce: 77 }]);
         let envelope = Envelope { from, confirmed: Default::default(), stored: Index(5), messages };
         let (cursor, chunk) = (Bytes::from_static(b"from here"), Bytes::from_static(b"rows"));
         let rows = vec![(plait_store::TableId(3), b"key".to_vec(), plait_store::LockMode::Exclusive)];
         let content = Contents::NotStored { name: plait_base::Digest([7; 32]), full: true };
+        let keys = KeyRange { from: b"a".to_vec(), to: None };
+        let searches = vec![Searched {
+            space: (plait_store::TableId(3), Some(1)),
+            mode: plait_store::LockMode::Gap,
+            keys,
+        }];
         [
+            Frame::Inquiry(Message::Question(Question {
+                number: 8,
+                since: Wall(-3),
+                is_awaited: true,
+                searches,
+            })),
+            Frame::Inquiry(Message::Answer { number: 8, finding: Finding::Clear(Seqno(5)) }),
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),
             Frame::Contents(content),

@@ -25,6 +25,7 @@ use plait_base::{Index, Lane, Mono, Now, Room, Seqno, Slot, Term, kv};
 use plait_consensus::zoo::{self, Bug};
 use plait_consensus::{Consensus, Effect, Image};
 use plait_sql::Local;
+use plait_sql::inquiries::Inquiries;
 use plait_sql::row_queues::{Arbiter, Member};
 use std::collections::BTreeSet;
 
@@ -244,7 +245,10 @@ impl Replica {
                 self.consensus.peer_down(peer);
                 self.reset_sessions();
             }
-            Input::Down { peer } => self.consensus.peer_down(peer),
+            Input::Down { peer } => {
+                self.consensus.peer_down(peer);
+                self.local.queues.inquiries.give_up(peer);
+            }
             Input::Dead { peer, epoch } => self.proved_dead(now, peer, epoch),
             Input::Persisted { token } => self.consensus.persisted(now, token),
             Input::ReadDone { token, found } => self.consensus.read_done(token, found),
@@ -582,6 +586,10 @@ pub(crate) fn local(config: &Config) -> Local {
     local.queues.imitates_mariadb = config.galera_compat;
     if config.single || config.has_dense_ids {
         local = local.with_dense_ids();
+    }
+    if !config.single {
+        // A write waits for a silent node as long as that has its lease, and so does a search.
+        local.queues.inquiries = Inquiries::new(config.slot, config.limits.lease);
     }
     if config.limits.row_queues {
         local.queues.cluster = Member::new(crate::row_queues::patience(config));

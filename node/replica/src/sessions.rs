@@ -316,6 +316,7 @@ impl Replica {
         self.wake_late(now);
         self.local.queues.applied(&self.rooms.store.state);
         self.serve_row_queues(now);
+        self.send_inquiries(now);
         self.call_waiting();
         let mut budget = self.config.limits.step_work_max;
         while budget > 0 {
@@ -419,6 +420,7 @@ impl Replica {
             }
         }
         self.serve_row_queues(now);
+        self.send_inquiries(now);
         self.call_waiting();
     }
 

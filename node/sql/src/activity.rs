@@ -170,6 +170,10 @@ impl Session {
             Some(Phase::Work(working)) if matches!(working.waits_for, WaitsFor::Memory(_)) => {
                 "Waiting for memory"
             }
+            Some(Phase::Work(working)) if matches!(working.waits_for, WaitsFor::Answers(_)) => {
+                "Waiting for the other nodes"
+            }
+            Some(Phase::Locked { .. }) => "Waiting for table metadata lock",
             Some(Phase::Work(working)) => match &working.work {
                 Work::Named(named) => named.waiting_state(),
                 _ => "Waiting for a lock",

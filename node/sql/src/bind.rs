@@ -90,10 +90,10 @@ pub struct Needs {
     pub snapshot: bool,
     /// True if the statement must fail rather than wait for a row.
     pub nowait: bool,
-    /// True if its locking reads leave out the rows that others have locked.
+    /// True if one of its locking reads leaves out the rows that others have locked.
     pub skips: bool,
-    /// Its strongest locking clause.
-    pub locking: plait_store::Locking,
+    /// True if it has a locking clause.
+    pub has_clause: bool,
 }
 
 /// The parts of a statement to which its expressions refer by number.

@@ -33,6 +33,7 @@ mod write;
 pub use activity::{Counts, Others, Process, Traffic};
 pub use bind::stored::compile_check;
 pub use bind::view::view_rank;
+pub use contention::inquiries;
 pub use contention::row_locks::RowLockTable;
 pub use contention::row_locks::deadlock::DeadlockWait;
 pub use contention::row_locks::report::LockCounters;

@@ -22,7 +22,7 @@ use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use crate::statement::compiled::Parsed;
 use plait_store::{Collation, Column, Error, Event, TableDef, TableInfo, Trigger};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -50,6 +50,8 @@ pub struct Program {
     pub code: Vec<Instruction>,
     /// The handlers of inner blocks come after those of the blocks around them.
     pub handlers: Vec<Handler>,
+    /// The names of the tables that its own statements write, without their databases.
+    pub written: BTreeSet<String>,
 }
 
 #[derive(Debug)]

@@ -18,7 +18,7 @@ use crate::risks::watch::Text;
 use crate::session::action::Action;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
-use crate::session::{Context, hangs_up};
+use crate::session::{Context, failed_after, hangs_up};
 use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
 use crate::statement::run::row_count;
@@ -44,6 +44,8 @@ pub(crate) struct Script {
     sets_row_count: bool,
     /// The action that drops a new table if the current action fails to fill it.
     undo: Option<Box<Action>>,
+    /// True while the lock of a new table is released.
+    is_unlocking: bool,
     /// The procedure that the current statement has called, and whether one of its statements is running.
     call: Option<(Box<Interpreter>, bool)>,
 }
@@ -58,6 +60,8 @@ pub(crate) enum Control {
         undo: Box<Action>,
         commits: bool,
     },
+    /// Releases the lock of a new table, also if an earlier action has failed.
+    Unlock(Box<Action>),
     Call(Box<Interpreter>),
     Fail(Error),
     /// Lets other sessions come before the next statement of a procedure. The session does this one itself.
@@ -86,6 +90,7 @@ impl Script {
             quiet: false,
             sets_row_count: false,
             undo: None,
+            is_unlocking: false,
             call: None,
         }
     }
@@ -135,6 +140,10 @@ impl Script {
                         action => action,
                     }));
                 }
+                Some(Action::Script(Control::Unlock(action))) => {
+                    self.is_unlocking = true;
+                    return Some(Ok(*action));
+                }
                 Some(action) => return Some(Ok(action)),
                 None => {}
             }
@@ -156,7 +165,7 @@ impl Script {
     /// Called when an action has succeeded. Drops its result if that is not for the client. Returns false in the middle of
     /// a statement, which can still fail.
     pub fn settle(&mut self, results: &mut Vec<StepResult>, vars: &mut Vars) -> bool {
-        self.undo = None;
+        (self.undo, self.is_unlocking) = (None, false);
         if self.sets_row_count && self.actions.is_empty() {
             vars.state.row_count = results.last().map_or(vars.state.row_count, row_count);
             self.sets_row_count = false;
@@ -175,17 +184,34 @@ impl Script {
     }
 
     /// Called when an action has failed. `Ok` means that the script goes on: to drop a table that it could not fill,
-    /// or with a procedure's handler.
-    pub fn recover(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
-        (self.quiet, self.actions) = (false, VecDeque::new());
-        self.sets_row_count = false;
-        if let Some(undo) = self.undo.take().filter(|_| !hangs_up(&error)) {
-            self.actions = [Control::Quietly(undo), Control::Fail(error)].map(Action::Script).into();
+    /// or with a procedure's handler, unless the error `ends_call`.
+    pub fn recover(&mut self, mut error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
+        let mut rest = std::mem::take(&mut self.actions);
+        (self.quiet, self.sets_row_count) = (false, false);
+        if std::mem::take(&mut self.is_unlocking) {
+            vars.locks.forget_tables();
+            match rest.pop_back() {
+                Some(Action::Script(Control::Fail(first))) if !hangs_up(&error) => error = first,
+                _ if error.retry() => {
+                    error = failed_after("the new table is committed", &error, "do not repeat it")
+                }
+                _ => {}
+            }
+        }
+
+        rest.retain(|action| matches!(action, Action::Script(Control::Unlock(_))));
+        if let Some(undo) = self.undo.take() {
+            rest.push_front(Action::Script(Control::Quietly(undo)));
+        }
+        if !rest.is_empty() && !hangs_up(&error) {
+            rest.push_back(Action::Script(Control::Fail(error)));
+            self.actions = rest;
             return Ok(());
         }
+
         let Some((mut interpreter, true)) = self.call.take() else { return Err(error) };
         interpreter.exchange(vars);
-        if hangs_up(&error) || error.code().0 == 1317 {
+        if ends_call || hangs_up(&error) || error.code().0 == 1317 {
             return Err(error);
         }
         interpreter.failed(error, vars)?;

@@ -35,7 +35,6 @@ pub(crate) mod vars;
 pub(crate) mod work;
 
 use crate::activity::Others;
-use crate::contention::taking::{allow_local_inserts, lock_gaps};
 use crate::local::Local;
 use crate::request::{Param, Reply, Request, Rest, SHORT_BYTES_MAX};
 use crate::risks::watch;
@@ -44,7 +43,7 @@ use crate::session::action::{Action, Drops, Work};
 use crate::session::steps::Steps;
 use crate::session::vars::Vars;
 use job::Plan;
-pub(crate) use job::{Job, Phase};
+pub(crate) use job::{Job, Phase, failed_after};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
 use plait_store::txn::Access;
 use plait_store::zoo::{self, Bug};
@@ -350,7 +349,11 @@ impl Session {
         local.globals = self.vars.globals.clone();
         local.risks.take(&mut self.vars, store, ctx.now.wall);
         let phase = self.job.as_ref().map(|job| &job.phase);
-        self.settle_locks(!matches!(phase, Some(Phase::Work(_) | Phase::Commit { .. })), local, ctx);
+        self.settle_locks(
+            !matches!(phase, Some(Phase::Work(_) | Phase::Commit { .. } | Phase::Locked { .. })),
+            local,
+            ctx,
+        );
         progress
     }
 
@@ -366,6 +369,7 @@ impl Session {
             return Progress::Order(op);
         }
         loop {
+            let was_open = self.txn.is_some() || matches!(job.phase, Phase::Commit { .. });
             match self.advance(&mut job, store, local, ctx, budget) {
                 Flow::Continue => {}
                 Flow::Return(progress) => {
@@ -378,13 +382,19 @@ impl Session {
                     if !zoo::on(Bug::RefusedKeepsResult) {
                         job.results.truncate(job.settled_results);
                     }
-                    job.lease_missed = None;
+                    (job.lease_missed, job.phase) = (None, Phase::Next);
+                    // A handler is written for InnoDB's errors, and would go on as if the transaction were still open.
+                    let is_rolled_back = was_open && self.txn.is_none() && !self.has_ended;
+                    let is_innodbs = error == Error::Deadlock
+                        || !is_rolled_back && (!error.retry() || error.code().0 == 1205);
                     self.end_starving(&mut job);
                     self.settle_transaction(Some(&error));
 
                     let asks_for_retry = error.retry();
                     let error = job.after_implicit_commit(error);
-                    let Err(error) = job.recover(error, &mut self.vars) else { continue };
+                    let Err(error) = job.recover(error, !is_innodbs && !ctx.galera, &mut self.vars) else {
+                        continue;
+                    };
                     let error = if asks_for_retry { job.after_partial_effect(error) } else { error };
 
                     self.vars.failed(&error);
@@ -419,6 +429,7 @@ impl Session {
             Phase::Next => self.next(job, store, local, ctx),
             Phase::Again(_) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
             Phase::Again(action) => self.act(job, action, store, ctx),
+            Phase::Locked { action, table } => self.await_unlocked(job, action, table, store, local, ctx),
             Phase::Work(working) => self.work(job, working, store, local, ctx, budget),
             Phase::Commit { txn, then } => {
                 if let Err(error) = job.ruled(store) {
@@ -438,7 +449,7 @@ impl Session {
                     job.results.push(StepResult::Done(Done::default()));
                     Flow::Continue
                 }
-                Err(error) => Flow::Fail(error),
+                Err(error) => Flow::Fail(self.vars.locks.lost(store).unwrap_or(error)),
             },
             Phase::Alter { alter, tries_left } => match job.ruled(store) {
                 Ok(_) => {
@@ -446,6 +457,7 @@ impl Session {
                     job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
                     Flow::Continue
                 }
+                Err(error) if error.is_of_locks() => job.after_lock(Action::Alter(alter), &error),
                 Err(error) if tries_left > 0 && definitions::is_outdated(&alter, &error) => {
                     self.alter(job, store, ctx, alter, tries_left - 1)
                 }
@@ -455,8 +467,14 @@ impl Session {
                 Err(error) => Flow::Fail(error),
             },
             Phase::Drop(mut drops) => {
+                let verdict = job.ruled(store);
+                if let Some(error) = verdict.as_ref().err().filter(|error| error.is_of_locks()) {
+                    job.is_partly_done |= drops.has_dropped;
+                    return job.after_lock(Action::Drop(drops), error);
+                }
+
                 let name = drops.names.pop_front();
-                match job.ruled(store) {
+                match verdict {
                     Ok(_) => drops.has_dropped = true,
                     Err(Error::NoTable { .. }) => drops.missing.extend(name),
                     Err(error) => {
@@ -464,7 +482,7 @@ impl Session {
                         return Flow::Fail(error);
                     }
                 }
-                self.drop_next(job, drops)
+                self.drop_next(job, drops, store)
             }
         }
     }
@@ -490,22 +508,10 @@ impl Session {
         if let Some(flow) = self.pause(job, &mut action) {
             return flow;
         }
-        let mut gaps = Vec::new();
-        // Any other action may commit the open transaction.
-        if let (Some(Ok(action)), Some(txn)) = (&action, &mut self.txn)
-            && !matches!(action, Action::Work(_) | Action::Answer(_) | Action::Savepoint(_))
-        {
-            gaps = allow_local_inserts(txn, store, local, ctx);
-        }
+        job.locked_since = None;
         match action {
             Some(Ok(_)) if std::mem::take(&mut job.interrupted) => Flow::Fail(interrupted()),
-            Some(Ok(action)) => {
-                let flow = self.act(job, action, store, ctx);
-                if matches!(flow, Flow::Return(Progress::Order(_))) {
-                    lock_gaps(gaps, local, ctx);
-                }
-                flow
-            }
+            Some(Ok(action)) => self.act(job, action, store, ctx),
             Some(Err(error)) => Flow::Fail(error),
             None => self.answer(job, Rest::Nothing),
         }
@@ -579,7 +585,13 @@ impl Session {
                 if self.txn.is_none() {
                     self.vars.enter_transaction(Characteristics::default());
                 }
-                let own = Some(Txn::new(Isolation::ReadCommitted));
+                // The query of CREATE TABLE … SELECT locks as the session's level demands.
+                let fills = matches!(&work, Work::Sql(statement) if statement.is_insert());
+                let own = Some(Txn::new(if fills {
+                    self.vars.state.system.isolation
+                } else {
+                    Isolation::ReadCommitted
+                }));
                 // Lock functions retry until their time-out, however often other sessions get the lock first.
                 let tries = if matches!(work, Work::Named(_)) { u32::MAX } else { RETRIES_MAX };
                 job.phase = Phase::Work(Working::new(work, own, tries, job.results.len(), self.vars.save()));
@@ -611,7 +623,7 @@ impl Session {
                     return Flow::Fail(error);
                 }
                 job.phase = Phase::Create;
-                Flow::Return(Progress::Order(Op::Create(def).encode()))
+                self.order_definition(&Op::Create(def), store)
             }
             Action::Savepoint(what) => self.savepoint(job, what),
             Action::Alter(alter) => {
@@ -624,7 +636,7 @@ impl Session {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Drop(drops)));
                 }
-                self.drop_next(job, drops)
+                self.drop_next(job, drops, store)
             }
             Action::Attach(mut client) => {
                 if std::mem::take(&mut client.keeps_database) {

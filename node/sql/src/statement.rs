@@ -21,7 +21,7 @@ use crate::session::named::Named;
 use crate::session::vars::Vars;
 use compiled::{Compiled, Parsed};
 use plait_base::Mono;
-use plait_store::{Error, Locking, Op, StepResult};
+use plait_store::{Error, Op, StepResult};
 use prepared::Prepare;
 use run::{Ended, Run};
 use std::sync::Arc;
@@ -71,6 +71,10 @@ impl Statement {
         matches!(&self.task, Task::Rows(parsed) if matches!(parsed.syntax.what, What::Select(..)))
     }
 
+    pub fn is_insert(&self) -> bool {
+        matches!(&self.task, Task::Rows(parsed) if matches!(parsed.syntax.what, What::Insert(_)))
+    }
+
     pub fn is_select_into(&self) -> bool {
         let Task::Rows(parsed) = &self.task else { return false };
         matches!(parsed.syntax.what, What::Select(_, Receiver::Variables(_)))
@@ -105,11 +109,7 @@ impl Statement {
             return Err(Error::Sql { code: 3024, state: "HY000", message }.into());
         }
         let (result, turn) = match self.run.as_mut().expect("it has begun").resume(env)? {
-            Ended::Part(rows) => {
-                // It can't wait for a lock any more. At SERIALIZABLE, the rest of its reads is only certified.
-                env.txn.plain_reads = Locking::None;
-                (StepResult::Rows(rows), Turn::Part)
-            }
+            Ended::Part(rows) => (StepResult::Rows(rows), Turn::Part),
             Ended::Whole(result) => (result, Turn::Done(Ok(()))),
         };
         env.results.push(result);
@@ -152,15 +152,13 @@ impl Statement {
             self.deadline = env.vars.max_execution().map(|most| env.ctx.now.mono + most);
         }
         if matches!(parsed.syntax.what, What::Select(..))
-            && compiled.needs.locking == Locking::None
+            && !compiled.needs.has_clause
             && !compiled.needs.tables.is_empty()
         {
             env.txn.note_plain_query();
         }
-        env.lock_sources(&parsed.syntax.what);
-        env.lock_subqueries(&parsed.syntax.what);
         // A locking read may have to run again, so it is not sent in parts.
-        let part_bytes = if compiled.needs.locking == Locking::None { env.vars.client.part_bytes } else { 0 };
+        let part_bytes = if compiled.needs.has_clause { 0 } else { env.vars.client.part_bytes };
         let run = Run::new(Arc::clone(parsed), compiled, part_bytes, env)?;
         *env.budget -= 1;
         if let Some(add) = run.addition(env) {

@@ -40,6 +40,11 @@ impl Store {
         self.added_over
     }
 
+    /// Returns whether the row of an addition exists. If not, its statement must wait for an open insert, as an UPDATE does.
+    pub fn has_row_for(&self, add: &Add) -> bool {
+        self.tables[&add.table].rows.get(add.key.as_ref()).is_some_and(|entry| entry.newest.is_row())
+    }
+
     /// Applies an addition. In the verdict, `first` is 1 if the row exists, and `last` is 1 if the row changed.
     pub(crate) fn add(&mut self, seqno: Seqno, add: &Add) -> Result<Verdict, Error> {
         let table = self.tables.get(&add.table).filter(|table| table.dropped.is_none());
@@ -103,10 +108,7 @@ impl Store {
         }
 
         set.locks = locks;
-        let mut at = 0;
-        while at < set.locks.len() {
-            at += self.leave_mark(&set, at, seqno, &mut { u32::MAX });
-        }
+        self.leave_marks(&set, seqno);
         Ok(Verdict::Done { seqno, first: 1, last: is_changed.into() })
     }
 }

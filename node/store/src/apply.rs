@@ -121,9 +121,12 @@ impl Store {
             work.refuse(Error::Internal { why });
             return work;
         }
-        match Op::decode(bytes) {
-            Ok(Op::Assemble(pieces)) => (work.pieces, work.length) = (pieces.into_iter(), None),
-            Ok(op) => work.op = op,
+        match Op::decode_with_locks(bytes) {
+            Ok((Op::Assemble(pieces), _)) => (work.pieces, work.length) = (pieces.into_iter(), None),
+            Ok((op, locks)) => match self.admit_definition(&op, &locks) {
+                Ok(()) => work.op = op,
+                Err(error) => work.refuse(error),
+            },
             Err(error) => {
                 let why = format!("operation {id} at seqno {seqno} is not readable: it {error}");
                 work.refuse(Error::Internal { why });
@@ -192,6 +195,11 @@ impl Store {
                 }
                 Op::Piece(piece) => {
                     let verdict = self.keep_piece(seqno, piece, budget);
+                    work.rule(verdict);
+                }
+                Op::Fence(set) => {
+                    *budget = budget.saturating_sub(set.locks.len() as u32);
+                    let verdict = self.fence(seqno, set);
                     work.rule(verdict);
                 }
                 Op::Assemble(_) => unreachable!("it has become a write-set"),
@@ -287,7 +295,7 @@ impl Store {
                 }
                 Stage::RowLocks => {
                     *budget = budget.saturating_sub(self.row_work(&set, work.at));
-                    self.certify_row_lock(&set, &set.rows[work.at])
+                    self.certify_row_lock(&set, &set.rows[work.at], origin)
                 }
                 Stage::Marks => {
                     work.at += self.leave_mark(&set, work.at, work.seqno, budget);

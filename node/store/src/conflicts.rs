@@ -3,7 +3,7 @@
 //! The node's lock table, certification and the simulator's invariant all read it, and a test compares it with the manual's.
 //! Source: Gray, Lorie, Putzolu, Traiger, "Granularity of Locks and Degrees of Consistency in a Shared Data Base", 1976.
 
-use plait_base::{Reader, codec};
+use plait_base::{Reader, Slot, codec};
 
 /// The numbers are part of the log and of the stored marks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,7 +15,7 @@ pub enum LockMode {
     Gap = 3,
     /// A write's lock on a row whose key stays.
     Update = 4,
-    /// A foreign key's lock on the key that it refers to.
+    /// A foreign key's shared lock on the key that it refers to. From rules 7 on, a write-set names it as `Shared`.
     Parent = 5,
     /// The lock on a key that enters an index, or leaves it.
     Insert = 6,
@@ -27,28 +27,27 @@ pub enum LockMode {
     /// `LOCK TABLES`.
     TableRead = 10,
     TableWrite = 11,
+    /// The mark of a search that this node has not answered. It refuses that node's earlier exclusive locks, and no others.
+    FenceN1 = 12,
+    FenceN2 = 13,
+    FenceN3 = 14,
 }
 
-/// The places at which two locks on the same keys keep each other out.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Conflict {
-    Nowhere,
-    OnOneNode,
-    Everywhere,
-}
+const FENCES: [LockMode; 3] = [LockMode::FenceN1, LockMode::FenceN2, LockMode::FenceN3];
 
-use Conflict::{Everywhere as X, Nowhere as O, OnOneNode as N};
+const X: bool = true;
+const O: bool = false;
 
 /// Rows and columns are in the order of [`LockMode`].
 #[rustfmt::skip]
-const CONFLICTS: [[Conflict; 11]; 11] = [
+const CONFLICTS: [[bool; 11]; 11] = [
     [O, X, O, X, O, X, X, O, O, O, O], // Shared
     [X, X, O, X, X, X, X, O, O, O, O], // Exclusive
     [O, O, O, O, O, X, O, O, O, O, O], // Gap
-    [X, X, O, X, N, X, X, O, O, O, O], // Update
-    [O, X, O, N, O, X, N, O, O, O, O], // Parent
+    [X, X, O, X, X, X, X, O, O, O, O], // Update
+    [O, X, O, X, O, X, X, O, O, O, O], // Parent
     [X, X, X, X, X, X, X, O, O, O, O], // Insert
-    [X, X, O, X, N, X, O, O, O, O, O], // Adding
+    [X, X, O, X, X, X, O, O, O, O, O], // Adding
     [O, O, O, O, O, O, O, O, O, O, X], // IntentionShared
     [O, O, O, O, O, O, O, O, O, X, X], // IntentionExclusive
     [O, O, O, O, O, O, O, O, X, O, X], // TableRead
@@ -56,7 +55,8 @@ const CONFLICTS: [[Conflict; 11]; 11] = [
 ];
 
 impl LockMode {
-    /// Certification looks for marks in this order, and its verdict names the first one that it finds.
+    /// All modes that a transaction can hold. Certification looks for marks in this order, and its
+    /// verdict names the first one that it finds.
     pub const ALL: [LockMode; 11] = [
         LockMode::Exclusive,
         LockMode::Shared,
@@ -73,27 +73,40 @@ impl LockMode {
 
     pub fn decode(r: &mut Reader<'_>) -> Result<LockMode, codec::Error> {
         let tag = r.u8()?;
-        let mode = LockMode::ALL.into_iter().find(|mode| *mode as u8 == tag);
+        let mode = LockMode::ALL.into_iter().chain(FENCES).find(|mode| *mode as u8 == tag);
         mode.ok_or(codec::Error::Tag { what: "a kind of lock", tag: tag.into() })
     }
 
-    pub fn conflict(self, other: LockMode) -> Conflict {
-        CONFLICTS[self as usize - 1][other as usize - 1]
+    pub fn fence(slot: Slot) -> LockMode {
+        FENCES[slot.at()]
     }
 
-    /// Returns whether two transactions of one node can hold the same key in these modes.
+    pub fn is_fence(self) -> bool {
+        FENCES.contains(&self)
+    }
+
+    /// Returns whether two transactions can hold the same key in these modes.
     pub fn allows(self, other: LockMode) -> bool {
-        self.conflict(other) == Conflict::Nowhere
+        self.is_fence() || other.is_fence() || !CONFLICTS[self as usize - 1][other as usize - 1]
     }
 
-    /// The modes that conflict with this one between nodes.
-    pub fn rivals(self) -> impl Iterator<Item = LockMode> {
-        LockMode::ALL.into_iter().filter(move |other| self.conflict(*other) == Conflict::Everywhere)
+    /// The modes whose marks refuse this lock of a transaction of the node `origin`. `None` stands for any node.
+    pub fn rivals(self, origin: Option<Slot>) -> impl Iterator<Item = LockMode> {
+        use LockMode::{Adding, Parent, Update};
+        // Only logs of older rules name `Parent`, and there it has let the row's other columns change.
+        let has_passed =
+            move |other| matches!((self, other), (Parent, Update | Adding) | (Update | Adding, Parent));
+        let held = LockMode::ALL.into_iter().filter(move |other| !self.allows(*other) && !has_passed(*other));
+
+        let fenced = Slot::ALL
+            .into_iter()
+            .filter(move |slot| self.is_exclusive() && origin.is_none_or(|it| it == *slot));
+        held.chain(fenced.map(LockMode::fence))
     }
 
     /// Returns whether its holder needs no further lock in the mode `other`.
     pub fn covers(self, other: LockMode) -> bool {
-        LockMode::ALL.into_iter().all(|third| self.conflict(third) >= other.conflict(third))
+        LockMode::ALL.into_iter().all(|third| !self.allows(third) || other.allows(third))
     }
 
     /// Returns whether a row that is locked in this mode may be changed.
@@ -130,14 +143,22 @@ mod tests {
     #[test]
     fn the_table_is_symmetric() {
         for (a, b) in LockMode::ALL.into_iter().flat_map(|a| LockMode::ALL.map(|b| (a, b))) {
-            assert_eq!(a.conflict(b), b.conflict(a), "{a:?} and {b:?}");
+            assert_eq!(a.allows(b), b.allows(a), "{a:?} and {b:?}");
+        }
+    }
+
+    #[test]
+    fn a_foreign_key_and_an_update_have_the_conflicts_of_the_modes_in_the_manual() {
+        use LockMode::*;
+        for (mode, listed) in [(Parent, Shared), (Update, Exclusive)] {
+            assert!(mode.covers(listed) && listed.covers(mode), "{mode:?}");
         }
     }
 
     #[test]
     fn the_manual_has_the_same_table() {
         use LockMode::*;
-        let modes = [Gap, Parent, Shared, Update, Exclusive, Insert, TableRead, TableWrite];
+        let modes = [Gap, Shared, Exclusive, Insert, TableRead, TableWrite];
         let manual = include_str!("../../../docs/reference/transactions.md");
         let rows: Vec<&str> =
             manual.lines().skip_while(|line| !line.starts_with("| gap |")).take(modes.len()).collect();
@@ -149,7 +170,7 @@ mod tests {
         };
         for (a, row) in modes.into_iter().zip(rows) {
             let cells: Vec<&str> = row.split('|').skip(3).take(modes.len()).map(str::trim).collect();
-            let expected = modes.map(|b| ["", "1", "×"][beside(a, b).conflict(beside(b, a)) as usize]);
+            let expected = modes.map(|b| if beside(a, b).allows(beside(b, a)) { "" } else { "×" });
             assert_eq!(cells, expected, "{a:?}");
         }
     }

@@ -1,6 +1,6 @@
 //! Errors of statements, sorted by what the caller may do next.
 
-use crate::{foreign, names};
+use crate::{foreign, named, names};
 use plait_base::{Outcome, ProposalId, Seqno};
 
 /// Error of a failed statement. [`Error::outcome`] tells whether the statement may have changed something,
@@ -131,6 +131,19 @@ impl Error {
     /// Returns whether this is a conflict with a transaction that has only locked the row.
     pub fn is_of_mark(&self) -> bool {
         matches!(self, Error::Conflict { key, .. } if key.ends_with(LOCKED))
+    }
+
+    /// Returns whether the log has refused a change of a definition for a named lock or a locked table.
+    pub fn is_of_locks(&self) -> bool {
+        matches!(self, Error::Conflict { table, key, .. } if key == TABLE_LOCKED || table == named::TABLE)
+    }
+
+    /// The table, if this is a conflict with a session that has locked all of it.
+    pub fn locked_table(&self) -> Option<&str> {
+        match self {
+            Error::Conflict { table, key, .. } if key == TABLE_LOCKED => Some(table),
+            _ => None,
+        }
     }
 
     pub fn outcome(&self) -> Outcome {

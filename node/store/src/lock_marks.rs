@@ -15,11 +15,13 @@ pub(crate) use range_map::{RangeMap, Search};
 use crate::certify::row_after;
 use crate::conflicts::LockMode;
 use crate::definition::{Column, ColumnType, TableDef};
+use crate::error::Error;
 use crate::index;
 use crate::key::{self, Key};
 use crate::op::{HeldLock, ReadRange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::txn::locks::{KeySpace, lock_key};
+use crate::verdict::Verdict;
 use crate::zoo::{self, Bug};
 use plait_base::{Bytes, Reader, Seqno, Writer, rare};
 
@@ -28,6 +30,8 @@ pub const TABLE: &str = "\0marks";
 const LOCK_RULES: u16 = 5;
 /// The first rules under which it names them in all modes.
 const LAW_RULES: u16 = 6;
+/// The first rules under which nodes answer each other's searches, and locks hold up changes of definitions.
+const ONE_SERVER_RULES: u16 = 7;
 /// A write-set leaves about so many marks at most. Beyond that, neighbouring locks share one mark.
 const MARKS_MAX: usize = 4_096;
 /// The memory of one range in the index.
@@ -73,6 +77,26 @@ impl Store {
     /// Returns whether all nodes know all modes of lock, and the locks of `LOCK TABLES … READ`.
     pub fn follows_law(&self) -> bool {
         self.rules >= LAW_RULES
+    }
+
+    /// Returns whether all nodes answer searches, and know [`Op::Fence`](crate::Op::Fence) and the locks of a definition.
+    pub fn acts_as_one_server(&self) -> bool {
+        self.rules >= ONE_SERVER_RULES
+    }
+
+    /// Applies an [`Op::Fence`](crate::Op::Fence).
+    pub(crate) fn fence(&mut self, seqno: Seqno, set: &WriteSet) -> Result<Verdict, Error> {
+        self.admit(set, seqno)?;
+        self.leave_marks(set, seqno);
+        Ok(Verdict::done(seqno))
+    }
+
+    /// Leaves all marks of an operation that has few locks.
+    pub(crate) fn leave_marks(&mut self, set: &WriteSet, seqno: Seqno) {
+        let mut at = 0;
+        while at < set.locks.len() {
+            at += self.leave_mark(set, at, seqno, &mut { u32::MAX });
+        }
     }
 
     /// Adds to `locks` the entries that a certified change is about to remove from secondary indexes. Without their marks, a

@@ -8,14 +8,17 @@
 //! is certified against that row may change the table. `LOCK TABLES … READ` does the same, with a name for each holder.
 //! A holder of many tables is certified against the locks of those that it uses, and against its first such lock. That one
 //! is released no later than the others.
+//! A change of a definition is certified in the same way.
 //! The table is created when the first lock is requested. No client sees it.
 //! Not here: the lock functions of SQL, and the release of locks whose session or node is gone.
 
+use crate::certify::conflict;
 use crate::certify::locks::table_conflict;
 use crate::conflicts::LockMode;
 use crate::definition::{Column, ColumnType, TableDef};
 use crate::error::Error;
-use crate::op::ReadKey;
+use crate::objects::Edit;
+use crate::op::{NamedLocks, Op, ReadKey};
 use crate::store::Store;
 use crate::stored::Entry;
 use crate::table::{Table, TableId, TableInfo};
@@ -23,7 +26,7 @@ use crate::txn::Txn;
 use crate::txn::locks::KeyRange;
 use crate::value::Value;
 use crate::zoo::{self, Bug};
-use crate::{key, row};
+use crate::{key, names, row};
 use plait_base::{BootEpoch, Seqno, Slot};
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -175,6 +178,58 @@ impl Store {
             }
         }
         Ok(())
+    }
+
+    /// Refuses a change of a definition if its session has lost one of its `held` locks, or if another has locked its table.
+    pub(crate) fn admit_definition(&self, op: &Op, held: &NamedLocks) -> Result<(), Error> {
+        if !op.is_definition() || !self.acts_as_one_server() || zoo::on(Bug::DefinitionIgnoresLocks) {
+            return Ok(());
+        }
+        let Some(locks) = self.table(TABLE, self.newest).map(|info| &self.tables[&info.id]) else {
+            return Ok(());
+        };
+
+        let own: BTreeSet<Vec<u8>> = held.names.iter().map(|name| key_of(name)).collect();
+        let stands = |key: &&Vec<u8>| {
+            locks
+                .rows
+                .get(&key[..])
+                .is_some_and(|lock| lock.newest.is_row() && lock.newest.seqno <= held.held_at)
+        };
+        // A node may have freed the tombstone of a lock, so the verdict can't name the release.
+        if let Some(lost) = own.iter().find(|key| !stands(key)) {
+            return Err(conflict(locks.info(), lost, held.held_at, held.held_at.next()));
+        }
+        if locks.live == own.len() as u64 {
+            return Ok(());
+        }
+
+        for info in self.tables_redefined(op) {
+            let mut rows = self.table_lock_rows(info.name(), LockMode::TableWrite, self.newest);
+            if let Some((_, lock)) = rows.find(|(key, lock)| lock.newest.is_row() && !own.contains(*key)) {
+                return Err(table_conflict(&info, held.held_at, lock.newest.seqno));
+            }
+        }
+        Ok(())
+    }
+
+    /// The existing tables and views that an operation would alter, rename or drop.
+    fn tables_redefined(&self, op: &Op) -> Vec<Arc<TableInfo>> {
+        let named = |name: &String| self.table(name, self.newest).cloned();
+        match op {
+            Op::Drop(drop) => Vec::from_iter(named(&drop.name)),
+            Op::Rename(pairs) => pairs.iter().filter_map(|(from, _)| named(from)).collect(),
+            Op::Alter(alter) => {
+                let table = self.tables.get(&alter.table).filter(|table| table.dropped.is_none());
+                Vec::from_iter(table.map(|table| Arc::clone(table.info())))
+            }
+            Op::Edit(Edit { empties: Some(database), .. }) => {
+                let mut tables = self.tables(self.newest);
+                tables.retain(|info| names::split(info.name()).0.unwrap_or_default() == database);
+                tables
+            }
+            _ => Vec::new(),
+        }
     }
 }
 

@@ -11,6 +11,7 @@ use crate::op::{RowChange, RowOp, WriteSet};
 use crate::store::Store;
 use crate::table::TableId;
 use crate::txn::Txn;
+use crate::txn::locks::KeyRange;
 use crate::value::Value;
 use crate::verdict::Verdict;
 use crate::{key, names, row};
@@ -235,5 +236,11 @@ impl Txn {
     pub fn object(&mut self, store: &Store, name: &Name) -> Option<Vec<u8>> {
         self.read_catalogue(store);
         store.object(name, store.applied())
+    }
+
+    /// Makes the commit depend on an existing object staying as it is now.
+    pub fn use_object(&mut self, store: &Store, name: &Name) {
+        let (info, key) = (store.table(TABLE, store.applied()).expect("it has a row"), name.key());
+        self.certify_unchanged(info, &KeyRange::between(&key, &key), store.applied());
     }
 }

@@ -25,12 +25,13 @@ const VERSION: u8 = 2;
 /// converts with the code of INSERT, in its session's time zone. From version 4 on, the limit also counts parsed definitions
 /// and the defaults of added columns, and a column that becomes AUTO_INCREMENT gets ids for NULL and 0. From version 5 on, a
 /// write-set names its locks, and a report of closed files names their change times. From version 6 on, it names locks in all
-/// modes, and a key that leaves a secondary index leaves a mark.
+/// modes, and a key that leaves a secondary index leaves a mark. From version 7 on, a search can fence a node, and a change of a
+/// definition is certified against named locks.
 ///
 /// Raise the version whenever the result of one of these rules changes, even for a bug fix, and keep the old rule for
 /// operations with the old version. An operation that depends on the rules carries the version that the cluster has agreed
 /// on, and so does the header of a checkpoint. See `docs/decisions/0013-rules-version.md`.
-pub const RULES: u16 = 6;
+pub const RULES: u16 = 7;
 /// Maximum number of columns of a table. InnoDB has the same limit.
 pub const COLUMNS_MAX: usize = 1017;
 
@@ -62,6 +63,16 @@ pub enum Op {
     Piece(Bytes),
     /// Certifies and writes the pieces at these seqnos as one write-set.
     Assemble(Vec<Seqno>),
+    /// Takes the place of the answer to a search. It has no rows, and its locks are [fences](LockMode::fence).
+    Fence(WriteSet),
+}
+
+/// The named locks under which a session changes a definition. They follow the bytes of the operation.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct NamedLocks {
+    pub names: Vec<String>,
+    /// A position at which the session has had them all.
+    pub held_at: Seqno,
 }
 
 /// Drops a table or a view.
@@ -217,11 +228,21 @@ impl Op {
         }
     }
 
+    /// Returns whether it creates, changes or drops a table or another object.
+    pub fn is_definition(&self) -> bool {
+        matches!(self, Op::Create(_) | Op::Drop(_) | Op::Alter(_) | Op::Rename(_) | Op::Edit(_))
+    }
+
     pub fn encode(&self) -> Bytes {
+        self.encode_with_locks(&NamedLocks::default())
+    }
+
+    /// Only a [definition](Op::is_definition) can have locks.
+    pub fn encode_with_locks(&self, locks: &NamedLocks) -> Bytes {
         let mut w = Writer::new();
         w.u8(VERSION);
         match self {
-            Op::WriteSet(set) => set.encode(w.u8(if set.names_locks() { 25 } else { 1 })),
+            Op::WriteSet(set) => set.encode(w.u8(if set.names_locks() { 25 } else { 1 }), set.names_locks()),
             Op::Create(def) => table_def(w.u8(2).u16(Versions::FIRST.rules), def),
             Op::Drop(Drop { name, if_exists, along, unchecked, view }) => {
                 w.u8(3).str(name).bool(*if_exists).varint(along.len() as u64);
@@ -273,6 +294,14 @@ impl Op {
                     w.varint(piece.0);
                 }
             }
+            Op::Fence(set) => set.encode(w.u8(26), true),
+        }
+
+        if !locks.names.is_empty() {
+            w.varint(locks.held_at.0).varint(locks.names.len() as u64);
+            for name in &locks.names {
+                w.str(name);
+            }
         }
         w.finish()
     }
@@ -313,6 +342,10 @@ impl Op {
 
     /// Decodes an operation. The parts of a write-set share the memory of `bytes`.
     pub fn decode(bytes: &Bytes) -> Result<Op, Error> {
+        Op::decode_with_locks(bytes).map(|(op, _)| op)
+    }
+
+    pub fn decode_with_locks(bytes: &Bytes) -> Result<(Op, NamedLocks), Error> {
         let mut r = Reader::new(bytes);
         match r.u8()? {
             VERSION => {}
@@ -377,10 +410,19 @@ impl Op {
                 let each = (0..r.count("the pieces of a write-set")?).map(|_| r.varint().map(Seqno));
                 Op::Assemble(each.collect::<Result<_, _>>()?)
             }
+            26 => Op::Fence(WriteSet::decode(&mut r, bytes, true)?),
             tag => return Err(Error::Tag { what: "an operation", tag: tag.into() }),
         };
+
+        let mut locks = NamedLocks::default();
+        if op.is_definition() && r.left() > 0 {
+            locks.held_at = Seqno(r.varint()?);
+            for _ in 0..r.count("the locks of a definition")? {
+                locks.names.push(r.str("a lock's name")?.to_owned());
+            }
+        }
         r.end()?;
-        Ok(op)
+        Ok((op, locks))
     }
 }
 
@@ -427,7 +469,7 @@ impl WriteSet {
         })
     }
 
-    fn encode(&self, w: &mut Writer) {
+    fn encode(&self, w: &mut Writer, names_locks: bool) {
         let delta =
             |at: Seqno| at.0.checked_sub(self.read_at.0).expect("the header carries the lowest read_at");
         w.varint(self.read_at.0).varint(self.tables.len() as u64);
@@ -458,7 +500,7 @@ impl WriteSet {
         w.varint(self.ranges.len() as u64);
         self.ranges.iter().for_each(|range| push_range(w, range));
 
-        if !self.names_locks() {
+        if !names_locks {
             return;
         }
         w.varint(self.locks.len() as u64);

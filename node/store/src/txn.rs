@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 mod accesses;
 mod certified;
+mod definitions;
 mod encode;
 mod extend;
 mod foreign;
@@ -34,6 +35,7 @@ mod queued;
 mod resumed;
 mod savepoint;
 mod scan;
+mod searches;
 mod write;
 
 use accesses::AccessList;
@@ -46,6 +48,7 @@ pub use queued::QueuedRow;
 pub use resumed::WaitPoint;
 pub use savepoint::Mark;
 pub use scan::{Scan, Visitor, Walk};
+pub use searches::Searched;
 
 /// Isolation level: which changes of other transactions are visible, and which reads are certified.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -77,8 +80,6 @@ pub struct Txn {
     is_snapshot_seen_at_mark: bool,
     /// See [`Txn::note_plain_query`].
     is_plain_query: bool,
-    /// The meaning of a read without a locking clause in the current statement.
-    pub plain_reads: Locking,
     /// See [`Txn::fall_behind`].
     is_behind: bool,
     /// True if the caller takes the requests for locks.
@@ -87,6 +88,8 @@ pub struct Txn {
     /// The purpose that new requests get.
     purpose: Option<LockPurpose>,
     held: HeldLocks,
+    searches: searches::Searches,
+    definitions: definitions::Definitions,
     /// `None` unless the caller has asked for this list.
     accesses: Option<Box<AccessList>>,
     wait_points: Vec<WaitPoint>,
@@ -98,7 +101,7 @@ pub struct Txn {
     is_firm_at_mark: bool,
     /// The same before the last locking read of one key, whose row may turn out not to match.
     was_firm: bool,
-    /// True if the node's table of locks was incomplete while the transaction ran, so that only the log can find its conflicts.
+    /// True if the transaction may have passed a lock without a wait, so that only the log can find its conflicts.
     pub may_lack_waits: bool,
     /// True once it has read without a lock.
     has_unlocked_reads: bool,
@@ -186,12 +189,13 @@ impl Txn {
             is_snapshot_seen: false,
             is_snapshot_seen_at_mark: false,
             is_plain_query: false,
-            plain_reads: Locking::None,
             is_behind: false,
             lists_locks: false,
             requests: Vec::new(),
             purpose: Some(LockPurpose::Write),
             held: HeldLocks::default(),
+            searches: Default::default(),
+            definitions: Default::default(),
             accesses: None,
             wait_points: Vec::new(),
             locks_as_mysql: false,
@@ -332,14 +336,21 @@ impl Txn {
         self.is_snapshot_seen_at_mark = self.is_snapshot_seen;
         self.is_firm_at_mark = self.is_firm;
         self.held.begin_statement();
+        self.searches.clear();
+        self.definitions.begin_statement();
         self.accesses.iter_mut().for_each(|accesses| accesses.begin_statement());
         self.used.clear();
         self.queued.clear();
     }
 
+    /// Returns whether a row was written since the last call to `mark`.
+    pub fn has_statement_written(&self) -> bool {
+        self.undo.len() > self.mark
+    }
+
     /// Returns whether a row was written or read `FOR UPDATE` since the last call to `mark`.
     pub fn has_touched(&self) -> bool {
-        self.undo.len() > self.mark || self.queued.has_for_update()
+        self.has_statement_written() || self.queued.has_for_update()
     }
 
     /// Undoes all writes since the last call to `mark`. The reads stay recorded.
@@ -364,6 +375,8 @@ impl Txn {
         (self.is_snapshot_seen, self.is_firm) = (self.is_snapshot_seen_at_mark, self.is_firm_at_mark);
         self.is_plain_query = false;
         self.held.forget_statement();
+        self.searches.clear();
+        self.definitions.forget_statement();
         self.used.clear();
         self.rows_in_runs[0] = self.rows_in_runs[1];
     }
@@ -387,6 +400,7 @@ impl Txn {
             self.catch_up(store, info)?;
             self.is_snapshot_seen = true;
         }
+        self.check_defined_in_snapshot(store, info)?;
         Ok(self.at())
     }
 
@@ -419,50 +433,6 @@ impl Txn {
 
     fn rest_on(&mut self, seqno: Seqno) {
         self.depends_on = self.depends_on.max(seqno);
-    }
-
-    /// Returns a table's definition. The commit will fail if the definition changes.
-    pub fn table(&mut self, store: &Store, name: &str) -> Result<Arc<TableInfo>, Error> {
-        let at = self.at();
-        let Some(info) = store.table(name, at) else {
-            self.rest_on(store.catalogue_changed());
-            self.unlocked.has_read_catalogue = true;
-            // If the table was created after the snapshot, other sessions can already see it. Then ask for a retry
-            // instead of reporting a missing table.
-            return Err(match store.table(name, store.applied_unpublished()) {
-                Some(_) => Error::SchemaChanged { table: name.to_owned() },
-                None => Error::NoTable { table: name.to_owned() },
-            });
-        };
-        // Fail early if the table was dropped or altered since the snapshot, because the commit would fail anyway.
-        let now = store.tables.get(&info.id).filter(|table| table.dropped.is_none());
-        let now = now.and_then(|table| table.head_at(store.applied()));
-        let used = self.tables.get(&info.id).map_or(info.schema_version, |part| part.info.schema_version);
-        if now.is_none_or(|head| head.info.schema_version != info.schema_version)
-            || self.has_written_predecessor(info)
-            || used != info.schema_version
-        {
-            self.rest_on(store.catalogue_changed());
-            return Err(Error::SchemaChanged { table: name.to_owned() });
-        }
-        let info = Arc::clone(info);
-        self.rest_on_definition(store, &info);
-        Ok(info)
-    }
-
-    /// Notes that the statement's answer can show this definition of a table.
-    fn rest_on_definition(&mut self, store: &Store, info: &TableInfo) {
-        if zoo::on(Bug::DefinitionNotAwaited) {
-            return self.rest_on(info.created);
-        }
-        self.rest_on(store.tables[&info.id].defined_at(info.schema_version));
-    }
-
-    /// Returns whether the transaction has written another table that had this name, and whose writes it would not see here.
-    /// TRUNCATE and an ALTER that copies the rows make a new table too.
-    fn has_written_predecessor(&self, info: &TableInfo) -> bool {
-        let is_namesake = |part: &Part| part.info.id != info.id && part.info.name() == info.name();
-        self.sees_newest() && self.tables.values().any(|part| is_namesake(part) && !part.writes.is_empty())
     }
 
     /// Notes that the statement's result depends on the newest catalogue.
@@ -517,7 +487,6 @@ impl Txn {
         key: &[u8],
         locking: Locking,
     ) -> Result<Option<Cow<'s, [u8]>>, Error> {
-        let locking = self.locking(locking);
         self.access((info.id, None), locking.mode().map(|_| LockMode::Gap), || KeyRange::between(key, key));
         let is_own = self.has_inserted((info.id, None), key);
         let own = |txn: &'s Txn| txn.tables[&info.id].writes[key].now.as_deref().map(Cow::Borrowed);
@@ -567,18 +536,6 @@ impl Txn {
         self.too_new = Some((info.id, key.to_vec()));
         let (table, key, read_at) = (info.name().to_owned(), key::show(key), self.seen_by_writes());
         Error::Conflict { table, key, read_at, winner }
-    }
-
-    /// Replaces `#id` in an error with the table's name. The apply step does not know the names of dropped
-    /// tables.
-    pub fn named(&self, error: Error) -> Error {
-        if let Error::SchemaChanged { table } = &error {
-            let id = table.strip_prefix('#').and_then(|id| id.parse().ok()).map(TableId);
-            if let Some(part) = id.and_then(|id| self.tables.get(&id)) {
-                return Error::SchemaChanged { table: part.info.name().to_owned() };
-            }
-        }
-        error
     }
 
     /// Size of the stored rows that the transaction has changed or deleted.

@@ -159,4 +159,20 @@ plait_base::planted_bugs! {
     HandlerTakesConflict,
     /// A statement in a function or trigger keeps its first rows after a handler has taken its error.
     HandledStatementStays,
+    /// A node tells a search that none of its open transactions is in the way.
+    OpenWriteHidden,
+    /// A search goes on without the answer of a silent node, and does not fence it.
+    SilentNodeNotFenced,
+    /// A search does not look for the rows that were committed while its question was under way.
+    CommitDuringQuestionMissed,
+    /// Two statements that ask about each other's rows at the same time both go on.
+    AskersPassEachOther,
+    /// Searches of different nodes that wait for each other are never refused.
+    AskersWaitForEver,
+    /// A transaction that has only read commits although a row has changed under its lock.
+    ReaderLocksNotChecked,
+    /// A foreign key's lock lets another node update the parent.
+    ParentAllowsUpdate,
+    /// The log changes a definition without a look at named locks.
+    DefinitionIgnoresLocks,
 }

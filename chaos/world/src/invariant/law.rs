@@ -3,10 +3,10 @@
 //! It knows only what clients have sent and were answered. A lock is held from its statement's answer until the last request of
 //! its transaction that has succeeded. An autocommit statement holds its locks at some moment of its request.
 //! Why it must hold, under any fault: the log refuses a transaction if a conflicting lock has committed since it took its own.
-//! The exceptions between nodes are the caller's part, except that a transaction without a [firm](Grant::is_firm) lock is ignored.
+//! The caller leaves out the rest of a gap. A transaction without a [firm](Grant::is_firm) lock counts as the earlier one.
 
 use plait_base::Slot;
-use plait_store::conflicts::{Conflict, LockMode};
+use plait_store::conflicts::LockMode;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -40,16 +40,12 @@ impl Lock {
         Lock { space: Space::Table(table), values: ALL_VALUES, mode }
     }
 
-    pub fn conflict(&self, other: &Lock) -> Conflict {
+    pub fn conflicts(&self, other: &Lock) -> bool {
         let first = *self.values.start().max(other.values.start());
         let overlaps = self.space == other.space && first <= *self.values.end().min(other.values.end());
         let has_gap = self.mode == LockMode::Gap || other.mode == LockMode::Gap;
 
-        if overlaps && (has_gap || !matches!(self.space, Space::Column(..))) {
-            self.mode.conflict(other.mode)
-        } else {
-            Conflict::Nowhere
-        }
+        overlaps && (has_gap || !matches!(self.space, Space::Column(..))) && !self.mode.allows(other.mode)
     }
 }
 
@@ -101,16 +97,16 @@ pub struct Law {
     ended: Vec<Holder>,
 }
 
-/// The first conflict that reaches as far as `reach`, among the locks that two transactions had at the same time.
-fn clash<'a>(a: &'a Holder, b: &'a Holder, reach: Conflict) -> Option<(&'a Lock, &'a Lock)> {
-    let counts_likely = reach == Conflict::Everywhere && a.takes_part() && b.takes_part();
+/// The first conflict among the locks that two transactions had at the same time.
+fn clash<'a>(a: &'a Holder, b: &'a Holder) -> Option<(&'a Lock, &'a Lock)> {
+    let counts_likely = a.takes_part() && b.takes_part();
     let during = |own: &'a Holder, other: &'a Holder| {
         let grants = own.held.iter().filter(move |it| it.since < other.until).map(|it| &it.grant);
         grants.flat_map(move |it| it.locks.iter().chain(it.likely.iter().filter(move |_| counts_likely)))
     };
 
     let mut pairs = during(a, b).flat_map(|first| during(b, a).map(move |second| (first, second)));
-    pairs.find(|(first, second)| a.connection != b.connection && first.conflict(second) >= reach)
+    pairs.find(|(first, second)| a.connection != b.connection && first.conflicts(second))
 }
 
 impl Holder {
@@ -188,7 +184,7 @@ impl Law {
     }
 
     fn compare(&self, a: &Holder, b: &Holder) -> Result<(), String> {
-        let check = |reach, how: &str| match clash(a, b, reach) {
+        let check = |how: &str| match clash(a, b) {
             Some((first, second)) => Err(format!(
                 "connection {} on {} has held {first:?} while connection {} on {} has held {second:?}{how}",
                 a.connection, a.slot, b.connection, b.slot
@@ -198,10 +194,10 @@ impl Law {
 
         let is_local = a.slot == b.slot && !self.are_tables_replaced;
         if a.takes_part() && b.takes_part() || is_local && a.has_committed && b.has_committed {
-            check(Conflict::Everywhere, ", and both have committed")?;
+            check(", and both have committed")?;
         }
         if is_local && self.are_waits_certain {
-            check(Conflict::OnOneNode, "")?;
+            check("")?;
         }
         Ok(())
     }
@@ -232,7 +228,7 @@ mod tests {
         assert!(overlap([Exclusive, Shared], [0, 1], true).is_err());
         assert!(overlap([Exclusive, Shared], [0, 0], false).is_err());
         assert_eq!(overlap([Exclusive, Shared], [0, 1], false), Ok(()));
-        assert_eq!(overlap([Update, Parent], [0, 1], true), Ok(()));
+        assert!(overlap([Update, Parent], [0, 1], true).is_err());
         assert_eq!(overlap([Shared, Shared], [0, 0], true), Ok(()));
     }
 }

@@ -26,6 +26,7 @@ pub mod log;
 pub mod loss;
 pub mod missed;
 pub mod names;
+pub mod one_server;
 pub mod orders;
 pub mod promise;
 pub mod queue;
@@ -45,7 +46,7 @@ use std::fmt;
 
 /// The names that a [`Violation`] can have, separated by spaces. An anomaly in a history is named `workload/class`.
 pub const NAMES: &str = "ack backup busy cache cause chain checkpoint commit cost count defect exclusion files gaps horizon ids kernel leader \
-    lease ledger linear list live log loss memory missed model names objects open orders outcome packs panic probe \
+    lease ledger linear list live log loss memory missed model names objects one-server open orders outcome packs panic probe \
     promise queue recovery refused renewal reseed seats silence skew space stall state total whole window";
 
 /// A violation of an invariant.

@@ -18,7 +18,7 @@ use crate::{model, workload};
 use plait_base::Draws;
 
 /// Names of the profiles. docs/internals/simulation.md#profiles says what happens in each.
-pub const PROFILES: [&str; 34] = [
+pub const PROFILES: [&str; 35] = [
     "swarm-std",
     "calm",
     "rebuild",
@@ -53,6 +53,7 @@ pub const PROFILES: [&str; 34] = [
     "files-model",
     "sql-scripts",
     "lockers",
+    "meetings",
 ];
 
 /// Start and end of each storm (a period with faults), in ms.
@@ -191,6 +192,7 @@ pub fn draw_plain(seed: u64, profile: &str) -> Option<Plan> {
         "laggards" => super::laggards::crashing(plan),
         SMALL_DISKS => super::small_disks::with_small_disks(plan),
         "names" => namesakes(plan),
+        "meetings" => super::meetings::searching(plan),
         "lockers" => super::lockers::overlapping(plan),
         _ if model::NAMES.contains(&profile) => super::models::with_one_model(plan),
         _ => plan,
@@ -219,7 +221,9 @@ fn faults_of(seed: u64, profile: &str) -> Option<Vec<Fault>> {
         "gaps" | "backups" | "handovers" | "probes" | "attributes" | "laggards" | FLOODS | LARGE_CACHE
         | SMALL_DISKS | RECOVERIES | "donors" | "terms" => Vec::new(),
         "queues" | "names" | "purges" | "memory" | "objects" if seed % 3 != 1 => faults(seed, &kinds),
-        "lockers" if seed % 3 == 1 => Vec::new(),
+        "lockers" | "meetings" if seed % 3 == 1 => Vec::new(),
+        "meetings" if seed.is_multiple_of(3) => faults(seed, &[PARTITION, ONE_WAY, PAUSE, SLOW]),
+        "meetings" => faults(seed, &kinds),
         "calm" | "rebuild" | "distant" | "queues" | "names" | "purges" | "memory" | "objects" => Vec::new(),
         _ if model::NAMES.contains(&profile) => faults(seed, &kinds),
         _ => return None,

@@ -26,6 +26,7 @@ pub mod increments;
 pub mod inserts;
 mod lists;
 pub mod locks;
+pub mod meetings;
 pub mod names;
 pub mod objects;
 pub mod orders;
@@ -80,6 +81,7 @@ pub fn names() -> Vec<&'static str> {
         "copies",
         "gaps",
         "bookings",
+        "meetings",
         "churn",
         "filling",
         "objects",
@@ -341,6 +343,7 @@ pub fn load(plan: &LoadPlan) -> Box<dyn Load> {
         "table-locks" => drive(plan, table_locks::TableLocks::new(plan)),
         "triggers" => drive(plan, triggers::Triggers::new(plan.clone())),
         "copies" => drive(plan, copies::Copies::new(plan)),
+        "meetings" => drive(plan, meetings::Meetings::default()),
         "gaps" => drive(plan, gaps::Gaps::new(plan)),
         "bookings" => drive(plan, bookings::Bookings),
         "turns" => drive(plan, turns::Turns::new(plan)),

@@ -103,6 +103,7 @@ fn of_store(node: &Replica, op: &Bytes) -> Option<String> {
         Op::Edit(edit) => of_edit(&edit).to_owned(),
         Op::Purge { .. } => "forget deleted rows".to_owned(),
         Op::Piece(_) => "part of a large transaction".to_owned(),
+        Op::Fence(_) => "answer for a silent node".to_owned(),
         Op::Assemble(_) => "end of a large transaction".to_owned(),
     })
 }

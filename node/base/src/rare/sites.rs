@@ -135,6 +135,16 @@ sites! {
     RowLockAwaited: Unforced, 0;
     /// A statement has used a table that another session has locked.
     TableLockAwaited: Unforced, 0;
+    /// A search waits for a transaction of another node.
+    OtherNodeAwaited: Unforced, 0;
+    /// A search runs again, because another node has committed among its keys before that node answered.
+    SearchOvertaken: Unforced, 0;
+    /// The log answers a search in place of a silent node.
+    NodeFenced: Unforced, 0;
+    /// A search has asked too often, and leaves its conflicts to certification.
+    SearchCertified: Unforced, 0;
+    /// A change of a definition waits for a locked table.
+    DefinitionAwaitsTable: Unforced, 0;
     /// A waiting statement is the victim of a deadlock.
     DeadlockLost: Unforced, 0;
     /// A statement runs again in a new transaction of its own.

@@ -252,7 +252,7 @@ impl Binder<'_, '_> {
             alias: alias.into(),
             hints: Hints::default(),
             columns,
-            source: Source::Table { table, lock: false },
+            source: Source::Table { table, lock: None },
         };
         Ok((Joins { parts: vec![Part::Relation(relation)], conditions: Vec::new() }, names))
     }

@@ -10,7 +10,7 @@ use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
-use plait_store::{ColumnHead, ColumnType, Error, Locking};
+use plait_store::{ColumnHead, ColumnType, Error};
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::cell::Cell;
 use std::rc::Rc;
@@ -157,10 +157,7 @@ impl Binder<'_, '_> {
             let why = "A table appears in multiple locking clauses; give each clause its own tables with OF.";
             return refuse(3569, "HY000", why);
         }
-        for clause in &query.locks {
-            let shares = clause.lock_type == ast::LockType::Share && self.needs.locking != Locking::ForUpdate;
-            self.needs.locking = if shares { Locking::ForShare } else { Locking::ForUpdate };
-        }
+        self.needs.has_clause |= !query.locks.is_empty();
         self.needs.skips |=
             query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::SkipLocked));
         self.nested(QUERY_LEVELS, |binder| {

@@ -4,11 +4,11 @@ use crate::bind::expr::bare;
 use crate::bind::instant::instant;
 use crate::bind::query::Query;
 use crate::bind::scope::{Alias, Aliases, Names, Place};
-use crate::bind::tree::{Block, Joins};
+use crate::bind::tree::{Block, Clause, Joins};
 use crate::bind::{Binder, clipped, parts, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, SortKey};
 use crate::parse::items::label;
-use plait_store::{ColumnHead, Error};
+use plait_store::{ColumnHead, Error, Locking};
 use sqlparser::ast::{self, Expr as Ast, SelectItem, Spanned};
 use sqlparser::tokenizer::Span;
 
@@ -58,7 +58,11 @@ impl Tail<'_> {
         for clause in self.locks {
             let only =
                 clause.of.as_ref().map(|name| parts(name).map(|parts| parts[parts.len() - 1])).transpose()?;
-            if let (false, Some(name)) = (joins.lock(only), only) {
+            let locking =
+                if clause.lock_type == ast::LockType::Share { Locking::ForShare } else { Locking::ForUpdate };
+            let skips = clause.nonblock == Some(ast::NonBlock::SkipLocked);
+
+            if let (false, Some(name)) = (joins.lock(Clause { locking, skips }, only), only) {
                 return refuse(3568, "HY000", format!("Unresolved table name `{name}` in locking clause."));
             }
         }

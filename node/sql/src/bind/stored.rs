@@ -73,6 +73,10 @@ impl Binder<'_, '_> {
         else {
             return Ok(None);
         };
+        // As InnoDB's metadata lock does, a transaction keeps its functions, but not its procedures.
+        if function {
+            env.txn.use_object(env.store, &crate::ddl::routine::object(env.vars, database, &name.name, true));
+        }
         (self.needs.once, self.needs.programs) = (true, true);
         self.demand(crate::users::rights::Privilege::EXECUTE, &routine.database, None)?;
         self.takes_long()?;

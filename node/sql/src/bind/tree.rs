@@ -112,10 +112,18 @@ impl Hints {
     }
 }
 
+/// `FOR UPDATE` or `FOR SHARE`, as it applies to one table.
+#[derive(Debug, Clone, Copy)]
+pub struct Clause {
+    pub locking: plait_store::Locking,
+    /// True under SKIP LOCKED.
+    pub skips: bool,
+}
+
 #[derive(Debug, Clone)]
 pub enum Source {
-    /// A table. Its last column is the key of the row. With `lock`, the reads are certified.
-    Table { table: Table, lock: bool },
+    /// A table. Its last column is the key of the row.
+    Table { table: Table, lock: Option<Clause> },
     /// A query, with the types of its items. `inner` has the columns that it uses by itself.
     Derived { set: Box<Set>, inner: Range<ColumnId>, types: Vec<Type>, is_view: bool },
     /// The values of a long IN list.
@@ -381,14 +389,17 @@ impl Joins {
 
     /// Makes the reads of the block's own tables locking reads, also through views.
     /// With `only`, just the table with that alias. Returns whether there was one.
-    pub fn lock(&mut self, only: Option<&str>) -> bool {
+    pub fn lock(&mut self, clause: Clause, only: Option<&str>) -> bool {
         let mut found = false;
         for part in &mut self.parts {
             match part {
                 Part::Relation(Relation { source: Source::Table { lock, .. }, alias, .. })
                     if only.is_none_or(|only| only == alias) =>
                 {
-                    (*lock, found) = (true, true)
+                    // A view can have a clause of its own.
+                    lock.take_if(|own| own.locking != plait_store::Locking::ForUpdate);
+                    lock.get_or_insert(clause);
+                    found = true;
                 }
                 Part::Relation(Relation {
                     source: Source::Derived { set, is_view: true, .. },
@@ -398,11 +409,11 @@ impl Joins {
                     if let Set::Block(block) = &mut **set
                         && block.keeps_rows()
                     {
-                        block.joins.lock(None);
+                        block.joins.lock(clause, None);
                     }
                     found = true;
                 }
-                Part::Optional(joins) => found |= joins.lock(only),
+                Part::Optional(joins) => found |= joins.lock(clause, only),
                 _ => {}
             }
         }

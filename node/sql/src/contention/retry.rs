@@ -6,8 +6,10 @@
 //!   (`plait_store::Txn::extend`). Otherwise the transaction must begin again.
 //! - If a statement needs a lock that another transaction of this node holds, the statement is undone. It runs again
 //!   once the lock is free (`row_locks`). The same holds for a locked table, and for the rows of `FOR UPDATE`, which it
-//!   must also get from the cluster's queue.
+//!   must also get from the cluster's queue, and for a search that meets a transaction of another node.
 
+use super::asking::OTHER_NODE;
+use super::inquiries::Stage;
 use super::table_locks;
 use crate::local::Local;
 use crate::risks::watch;
@@ -185,6 +187,7 @@ impl Session {
         }
         if local.queues.take_cluster_deadlock(ctx.connection)
             || local.queues.is_victim(ctx.connection)
+            || local.queues.inquiries.of(ctx.connection).is_some_and(|it| it.stage == Stage::Refused)
             || zoo::on(Bug::WaiterTakenForVictim) && local.queues.waits(ctx.connection)
         {
             rare::mark(Site::DeadlockLost);
@@ -195,11 +198,8 @@ impl Session {
             (TABLE_USERS, working.work.table_patience(&self.vars))
         } else if local.queues.waits(ctx.connection) || local.queues.awaits_winner(ctx.connection) {
             ("another transaction of this node, for a row,", self.vars.lock_wait())
-        } else if local.queues.cluster.waits(ctx.connection) {
-            (
-                "another transaction of the cluster, for a row,",
-                if nowait { GRANT_WAIT } else { self.vars.lock_wait() },
-            )
+        } else if local.queues.cluster.waits(ctx.connection) || local.queues.inquiries.waits(ctx.connection) {
+            (OTHER_NODE, if nowait { GRANT_WAIT } else { self.vars.lock_wait() })
         } else if local.queues.awaits_table(ctx.connection) {
             (UNLOCK, table_locks::patience(&self.vars))
         } else {

@@ -4,9 +4,10 @@
 //! free, its statement is undone and stands in line. When the lock is free the session is called, and nobody can overtake it
 //! until its statement has run again.
 //! Invariant: no cycle of waiting transactions stays. Of those in a cycle, the one that has written the fewest rows is
-//! refused at once. Other nodes wait only for some locks (`row_queues`), and certification finds the other conflicts.
+//! refused at once. Other nodes wait only for some locks (`row_queues`, `answering`), and certification finds the other conflicts.
 //! Not here: restarting statements (`retry`), waking sessions (replica).
 
+mod answering;
 pub(crate) mod deadlock;
 mod granted;
 mod ranges;
@@ -14,6 +15,7 @@ pub(crate) mod report;
 #[cfg(test)]
 mod tests;
 
+use super::inquiries::Inquiries;
 use super::row_queues::{Letter, Member};
 use granted::Granted;
 use plait_base::{Mono, Seqno, Wall};
@@ -52,6 +54,9 @@ pub struct RowLockTable {
     pub(crate) had_other_victim: bool,
     /// This node's part in the queues of the whole cluster.
     pub cluster: Member,
+    /// The questions of this node's searches, and those of the other nodes.
+    pub inquiries: Inquiries,
+    questions: answering::Questions,
 }
 
 /// An event that a session waits for. It may originate on any node.
@@ -356,6 +361,7 @@ impl RowLockTable {
     /// were undone.
     pub(crate) fn end_statement(&mut self, session: u64, txn: &mut Txn) {
         self.stop_waiting(session);
+        self.end_inquiry(session);
         if let Some(undone) = txn.take_undone() {
             self.granted.drop_inserts(session, undone, |space, key| txn.keeps_insert(space, key));
             self.call_free();
@@ -399,11 +405,6 @@ impl RowLockTable {
         self.granted.is_incomplete(table)
     }
 
-    /// Returns whether a session other than `me` is inserting one of these keys, or is committing such an insert.
-    pub(crate) fn is_entering(&self, me: u64, space: KeySpace, keys: &KeyRange) -> bool {
-        self.granted.is_entering(me, space, keys)
-    }
-
     /// Returns whether a session other than `me` has locked a gap in a secondary index of the table.
     pub(crate) fn has_index_gaps(&self, me: u64, table: TableId) -> bool {
         self.granted.has_index_gaps(me, table)
@@ -418,19 +419,27 @@ impl RowLockTable {
         self.awaiting.get(&session) == Some(&Awaited::FreeTable) && self.awaiting.remove(&session).is_some()
     }
 
-    /// At a tick: repeats this node's requests to the cluster's queues, and tells the leader that its transactions live.
+    /// At a tick: repeats this node's requests and questions, and tells the leader that its transactions live.
     pub fn tick(&mut self, now: Mono) {
         let mut cluster = std::mem::take(&mut self.cluster);
-        cluster.tick(now, |session| {
-            let (mut all, mut seen) = (Vec::from_iter(self.awaited_by(session)), BTreeSet::new());
-            let mut at = 0;
-            while let Some(other) = all.get(at).copied() {
-                all.extend(self.awaited_by(other).filter(|next| seen.insert(*next)));
-                at += 1;
-            }
-            all
-        });
+        cluster.tick(now, |session| self.chain_of_waits(session));
         self.cluster = cluster;
+
+        self.questions.expire(now, self.inquiries.patience);
+        let mut inquiries = std::mem::take(&mut self.inquiries);
+        inquiries.tick(now, |session| self.is_awaited(session));
+        self.inquiries = inquiries;
+    }
+
+    /// The sessions of this node for which one waits, directly or through others.
+    fn chain_of_waits(&self, session: u64) -> Vec<u64> {
+        let (mut all, mut seen) = (Vec::from_iter(self.awaited_by(session)), BTreeSet::new());
+        let mut at = 0;
+        while let Some(other) = all.get(at).copied() {
+            all.extend(self.awaited_by(other).filter(|next| seen.insert(*next)));
+            at += 1;
+        }
+        all
     }
 
     /// Takes the messages for the leader. `applied` is this node's published position.
@@ -445,6 +454,7 @@ impl RowLockTable {
     /// Wakes the sessions whose event has occurred. Called after operations were applied.
     pub fn applied(&mut self, store: &Store) {
         self.cluster.applied(store.applied());
+        self.inquiries.applied(store.applied());
         if self.awaiting.is_empty() {
             return;
         }
@@ -477,12 +487,14 @@ impl RowLockTable {
         }
         self.awaiting.remove(&session);
         self.cluster.leave(session);
+        self.end_inquiry(session);
         self.stop_waiting(session);
     }
 
     /// Releases a session's locks when its transaction has ended.
     pub fn release(&mut self, session: u64) {
         self.cluster.release(session);
+        self.questions.touch(session, true);
         self.leave(session);
         self.transactions.remove(&session);
         self.losers.retain(|loser, (winner, waits)| {
@@ -497,16 +509,19 @@ impl RowLockTable {
     /// Returns the sessions that have been woken since the last call.
     pub fn called(&mut self) -> Vec<u64> {
         self.called.append(&mut self.cluster.called);
+        self.called.append(&mut self.inquiries.called);
         std::mem::take(&mut self.called)
     }
 
     /// Removes all locks and waiting sessions.
     pub fn clear(&mut self) {
         self.cluster.clear();
+        self.inquiries.clear();
         let (cluster, counters) =
             (std::mem::take(&mut self.cluster), LockCounters { current_waits: 0, ..self.counters });
         *self = RowLockTable {
             cluster,
+            inquiries: std::mem::take(&mut self.inquiries),
             counters,
             last_transaction: self.last_transaction,
             imitates_mariadb: self.imitates_mariadb,

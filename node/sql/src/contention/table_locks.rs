@@ -79,6 +79,12 @@ pub(crate) fn read_unlock() -> Action {
     Action::Aside(Work::Named(Box::new(Named::of_tables(Ask::UnlockTables { answers: true }))))
 }
 
+/// The actions before and after those that create a table and fill it. A session that has locked tables takes no more.
+pub(crate) fn around_new_table(table: String, vars: &Vars) -> Option<[Action; 2]> {
+    let asks = [Ask::NewTable { table, wait: patience(vars) }, Ask::UnlockTables { answers: false }];
+    (!vars.locks.has_tables() && !vars.locks.has(READ_LOCK)).then(|| asks.map(aside))
+}
+
 fn aside(ask: Ask) -> Action {
     Action::AfterCommit(Box::new(Action::Aside(Work::Named(Box::new(Named::of_tables(ask))))))
 }

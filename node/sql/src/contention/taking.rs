@@ -141,20 +141,3 @@ fn queued_rows(txn: &Txn, store: &Store, local: &Local) -> Vec<QueuedRow> {
     }
     rows
 }
-
-/// Prepares a commit; see [`Txn::allow_local_inserts`]. Returns the gaps to [lock](lock_gaps) if the commit is sent.
-pub(crate) fn allow_local_inserts(
-    txn: &mut Txn,
-    store: &Store,
-    local: &Local,
-    ctx: &Context<'_>,
-) -> Vec<LockRequest> {
-    let is_entering = |space, keys: &_| local.queues.is_entering(ctx.connection, space, keys);
-    txn.allow_local_inserts(store, |seqno| local.is_own(seqno), is_entering);
-    txn.searched_gaps()
-}
-
-/// Makes a later insert of this node wait for a commit. It could otherwise get into the log first, and refuse that commit.
-pub(crate) fn lock_gaps(gaps: Vec<LockRequest>, local: &mut Local, ctx: &Context<'_>) {
-    local.queues.take(ctx.connection, gaps).expect("the lock of a gap never waits");
-}

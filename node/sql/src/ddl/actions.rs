@@ -2,6 +2,7 @@
 //! session, and for a table that a query fills.
 
 use crate::bind::refuse;
+use crate::contention::table_locks;
 use crate::ddl::alter::Alter;
 use crate::dispatch::Actions;
 use crate::parse::command::Definition;
@@ -38,13 +39,18 @@ pub fn define(definition: Definition, vars: &mut Vars) -> Actions {
     }
     let create = if temporary { defining(Define::Alter(alter)) } else { Action::Alter(alter) };
     let Some(insert) = insert else { return Ok(vec![create]) };
+    let locks = table_locks::around_new_table(name.clone(), vars).filter(|_| !temporary);
     let undo = if temporary {
         defining(Define::Drop(vec![name]))
     } else {
         Action::Drop(Drops::new([name], true, true))
     };
     let fill = Control::Fill { insert, undo: Box::new(undo), commits: !temporary };
-    Ok(vec![Action::Script(Control::Quietly(Box::new(create))), Action::Script(fill)])
+    let [create, fill] = [Control::Quietly(Box::new(create)), fill].map(Action::Script);
+    Ok(match locks {
+        Some([lock, unlock]) => vec![lock, create, fill, Action::Script(Control::Unlock(Box::new(unlock)))],
+        None => vec![create, fill],
+    })
 }
 
 /// Returns whether a definition changes temporary tables. They hide other tables of the same names.

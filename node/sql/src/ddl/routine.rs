@@ -56,7 +56,7 @@ pub fn word(function: bool) -> &'static str {
     if function { "FUNCTION" } else { "PROCEDURE" }
 }
 
-fn object(vars: &Vars, database: &str, name: &str, function: bool) -> Name {
+pub fn object(vars: &Vars, database: &str, name: &str, function: bool) -> Name {
     let database = if database == vars.home { "" } else { database };
     Name { kind: kind(function), database: database.into(), name: unicode::lowercase(name) }
 }

@@ -1,60 +1,82 @@
-//! Decides how a scan locks its table.
+//! Chooses the lock of each scan, from its clause, its statement and its callers, as InnoDB does.
 //!
-//! The locks themselves come from the row store, when [`Txn::look`](plait_store::Txn::look) or
-//! [`Txn::walk_where`](plait_store::Txn::walk_where) reads for the purpose that is chosen here.
+//! Invariant: [`Cx::locking`] is the only place that chooses, and no `match` here has a default arm. So a new kind of
+//! statement does not compile until its locks are decided.
+//! Source: `ha_innobase::store_lock` and `start_stmt` in MariaDB 10.11, without a binary log.
+//! Not here: the locks themselves, which the row store takes for the purpose that is chosen here.
 
-use crate::bind::Needs;
-use crate::bind::write::Effect;
+use crate::bind::tree::Clause;
 use crate::execute::{Cx, Stop};
 use crate::parse::syntax::{Rows, What};
 use crate::plan::tree;
 use crate::session::env::Env;
-use plait_store::{Isolation, LockMode, Locking};
+use plait_store::{Isolation, LockMode, Locking, names};
 
-/// The locks that the text of a statement asks for.
-#[derive(Default, Clone, Copy)]
-pub struct Locks {
-    /// For the tables of a locking clause, and for those that the statement changes.
-    clause: Locking,
-    changed: Locking,
-    /// True under SKIP LOCKED.
-    skips: bool,
+/// The kinds of statement, by the locks that they take without a clause.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    #[default]
+    Query,
+    /// The subqueries of SET, DO, RETURN, a program's conditions, the arguments of CALL, and `INSERT … VALUES`.
+    Values,
+    InsertSelect,
+    UpdateOfOne,
+    UpdateOfJoin,
+    Delete,
 }
 
-impl Locks {
-    pub fn of(needs: &Needs, effect: &Effect) -> Locks {
-        let changed = match effect {
-            Effect::Change(change) if change.set.is_some() => Locking::Update,
-            Effect::Change(_) => Locking::Delete,
-            _ => Locking::None,
-        };
-        Locks { clause: needs.locking, changed, skips: needs.skips }
+impl Kind {
+    pub fn of(what: &What) -> Kind {
+        match what {
+            What::Select(..) | What::Explain(..) => Kind::Query,
+            What::Values(..) | What::Call(..) => Kind::Values,
+            What::Insert(insert) => match insert.rows {
+                Rows::Query(_) => Kind::InsertSelect,
+                Rows::Values(_) | Rows::Bulk(_) => Kind::Values,
+            },
+            What::Update(update) => {
+                let is_of_one = matches!(&update.choice.from[..], [table] if table.joins.is_empty());
+                if is_of_one { Kind::UpdateOfOne } else { Kind::UpdateOfJoin }
+            }
+            What::Delete(_) => Kind::Delete,
+        }
+    }
+
+    /// The lock on the rows that it changes.
+    fn of_targets(self) -> Option<Locking> {
+        match self {
+            Kind::Query | Kind::Values | Kind::InsertSelect => None,
+            Kind::UpdateOfOne | Kind::UpdateOfJoin => Some(Locking::Update),
+            Kind::Delete => Some(Locking::Delete),
+        }
     }
 }
 
 impl Env<'_> {
-    /// If the statement writes, makes it lock what it only reads. As in InnoDB, READ COMMITTED exempts `INSERT … SELECT` and
-    /// the UPDATE of one table.
-    pub(crate) fn lock_sources(&mut self, what: &What) {
-        let is_exempt = match what {
-            What::Insert(insert) => matches!(insert.rows, Rows::Query(_)),
-            What::Update(update) => matches!(&update.choice.from[..], [table] if table.joins.is_empty()),
-            What::Delete(_) => false,
-            _ => return,
-        };
-        self.txn.plain_reads = match self.txn.isolation() {
-            Isolation::ReadCommitted if is_exempt => Locking::None,
-            Isolation::ReadCommitted | Isolation::RepeatableRead => Locking::Source,
-            Isolation::Serializable => Locking::ForShare,
-        };
-    }
+    /// The lock on the rows that a client's statement only reads.
+    pub(crate) fn lock_of_sources(&self, kind: Kind) -> Locking {
+        match (kind, self.txn.isolation()) {
+            // A query that is a transaction of its own needs no locks to be serializable. One that has sent rows can't wait
+            // any more, so the rest of its reads is only certified.
+            (Kind::Query, Isolation::Serializable) if !self.is_open || self.is_told => Locking::None,
+            (Kind::Query | Kind::Values, Isolation::Serializable) if self.txn.is_behind() => Locking::None,
+            (
+                Kind::Query
+                | Kind::Values
+                | Kind::InsertSelect
+                | Kind::UpdateOfOne
+                | Kind::UpdateOfJoin
+                | Kind::Delete,
+                Isolation::Serializable,
+            ) => Locking::ForShare,
 
-    /// As in InnoDB, the subqueries of SET, DO and a procedure's conditions lock what they read. That has a purpose only in an
-    /// open transaction that can write.
-    pub(crate) fn lock_subqueries(&mut self, what: &What) {
-        let can_write = self.is_open && !self.vars.read_only;
-        if matches!(what, What::Values(..)) && can_write && self.txn.isolation() != Isolation::Serializable {
-            self.txn.plain_reads = Locking::Source;
+            (Kind::Query, Isolation::ReadCommitted | Isolation::RepeatableRead) => Locking::None,
+            (Kind::InsertSelect | Kind::UpdateOfOne, Isolation::ReadCommitted) => Locking::None,
+            (Kind::InsertSelect | Kind::UpdateOfOne, Isolation::RepeatableRead) => Locking::Source,
+            (
+                Kind::Values | Kind::UpdateOfJoin | Kind::Delete,
+                Isolation::ReadCommitted | Isolation::RepeatableRead,
+            ) => Locking::Source,
         }
     }
 }
@@ -63,25 +85,40 @@ impl Cx<'_, '_> {
     /// The purpose with which a scan reads.
     #[inline]
     pub(super) fn locking(&self, plan: &tree::Scan) -> Locking {
-        let Locks { clause, changed, skips } = self.memory.locks;
-        match plan.lock {
+        match (plan.lock, self.memory.kind.of_targets().filter(|_| plan.key.is_some())) {
             _ if plan.table.temporary => Locking::None,
             // SKIP LOCKED locks only the rows that it takes, because their neighbours are about to change.
-            true if skips => Locking::Skipping,
-            true => clause,
-            false if plan.key.is_some() => self.env.txn.locking(changed),
-            false => self.env.txn.locking(Locking::None),
+            (Some(Clause { skips: true, .. }), _) => Locking::Skipping,
+            (Some(Clause { locking, skips: false }), _) | (None, Some(locking)) => locking,
+            (None, None) => self.lock_without_clause(plan.table.info.name()),
+        }
+    }
+
+    /// The lock on a table that the statement only reads.
+    pub(super) fn lock_without_clause(&self, table: &str) -> Locking {
+        let (kind, locals) = (self.memory.kind, &self.env.vars.locals);
+        let Some((caller, program)) = locals.caller.zip(locals.program.as_ref()) else {
+            return self.env.lock_of_sources(kind);
+        };
+
+        // The client's statement has opened the tables of its functions and triggers, each for writing if they write it.
+        if kind == Kind::Query && self.env.txn.isolation() != Isolation::Serializable {
+            Locking::None
+        } else if program.written.contains(names::bare(table)) {
+            Locking::ForUpdate
+        } else {
+            self.env.lock_of_sources(caller)
         }
     }
 
     /// Locks a row that a scan with SKIP LOCKED has found. Returns false if another transaction has it.
     pub(super) fn takes(&mut self, plan: &tree::Scan, key: &[u8]) -> Result<bool, Stop> {
-        let (clause, env) = (self.memory.locks.clause, &mut *self.env);
-        let mode = clause.mode().unwrap_or(LockMode::Exclusive);
+        let (locking, env) = (plan.lock.expect("only a clause skips").locking, &mut *self.env);
+        let mode = locking.mode().unwrap_or(LockMode::Exclusive);
         if env.local.queues.is_taken(env.ctx.connection, plan.table.info.id, key, mode) {
             return Ok(false);
         }
-        env.txn.look(env.store, &plan.table.info, key, clause)?;
+        env.txn.take(env.store, &plan.table.info, key, locking)?;
         Ok(true)
     }
 }

@@ -31,7 +31,7 @@ pub struct Memory {
     pub found: Option<u64>,
     /// The tables that the statement writes. Its triggers and functions may not.
     pub writing: Vec<(TableId, bool)>,
-    pub locks: super::locking::Locks,
+    pub kind: super::locking::Kind,
 }
 
 /// The results of the operators that one evaluation has finished.

@@ -124,7 +124,7 @@ impl Scan {
         if let Access::Union(_) = plan.access {
             found.sort_by(|(a, x), (b, y)| (a, x.start()).cmp(&(b, y.start())));
         }
-        let lock = plan.lock;
+        let lock = plan.lock.is_some();
         let is_covering = cx.imitate_scan(plan);
         let range = |index, from, to| match index {
             None => Range::new(Arc::clone(info), from, to, lock),

@@ -10,7 +10,7 @@ use crate::execute::eval::{Evaluated, values};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
 use plait_store::fulltext::{collation, is_indexed, is_letter, piece, words};
-use plait_store::{Collation, Datum, Error, Scan, Value, Walk};
+use plait_store::{Collation, Datum, Error, Locking, Scan, Value, Walk};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -217,6 +217,11 @@ impl Cx<'_, '_> {
     pub(super) fn relevance(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {
         let (search, args) = (&self.annex.searches[at], values(args, row, self)?);
         self.arrived();
+        let locking = if search.table.temporary {
+            Locking::None
+        } else {
+            self.lock_without_clause(search.table.info.name())
+        };
         if self.memory.searches[at].is_none() {
             let parsed = Parsed::of(&args[0], search.boolean)?;
             self.memory.searches[at] =
@@ -227,6 +232,7 @@ impl Cx<'_, '_> {
         while counts.len() < parsed.words.len() {
             let (range, count) =
                 counting.get_or_insert_with(|| (parsed.range(counts.len(), search, false), 0));
+            range.lock_for(locking, false);
             let (txn, store, budget) = self.env.reader(&search.table);
             let mut each = |_: &[u8], _: &[u8]| {
                 *count += 1;

@@ -59,13 +59,20 @@ pub fn parse(
     if tokens.params() > 0 {
         return Err(Error::Syntax { why: "a stored program has no placeholders".into() });
     }
-    let (source, p, (labels, conditions, cursors)) = (tokens.source(), tokens.parser()?, Default::default());
+    let (source, mut words) = (tokens.source(), tokens.parser()?.into_tokens());
+    rows::share_locks(&mut words);
+    let (p, (labels, conditions, cursors)) = (text::parser_of(words), Default::default());
     let mut reader =
         Reader { p, source, kind, program, visible, collation, labels, conditions, cursors, depth: 0 };
     reader.statement()?;
     reader.p.eat_sign(';');
     reader.p.end()?;
-    let program = reader.program;
+    let mut program = reader.program;
+    for instruction in &program.code {
+        if let Instruction::Run(statement) = instruction {
+            program.written.extend(statement.syntax.what.written_tables());
+        }
+    }
     if kind == Kind::Function && !program.code.iter().any(|it| matches!(it, Instruction::Return)) {
         return refuse(1320, "42000", format!("No RETURN found in FUNCTION {}", program.name));
     }

@@ -86,7 +86,7 @@ fn refuse_by_name(tokens: &[TokenWithSpan]) -> Result<(), Error> {
 }
 
 /// Replaces `LOCK IN SHARE MODE` by `FOR SHARE`, which means the same and which the parser knows.
-fn share_locks(tokens: &mut Vec<TokenWithSpan>) {
+pub fn share_locks(tokens: &mut Vec<TokenWithSpan>) {
     const WORDS: [&str; 4] = ["LOCK", "IN", "SHARE", "MODE"];
     for at in (0..tokens.len().saturating_sub(3)).rev() {
         if WORDS.iter().enumerate().all(|(n, word)| tokens.get(at + n).is_some_and(|it| is(&it.token, word)))

@@ -2,7 +2,7 @@
 
 use crate::parse::bulk::Bulk;
 use crate::parse::name::TableRef;
-use sqlparser::ast::{Expr, Ident, OrderByExpr, Query, TableWithJoins};
+use sqlparser::ast::{Expr, Ident, OrderByExpr, Query, TableFactor, TableWithJoins};
 use sqlparser::tokenizer::Location;
 
 /// A parsed statement.
@@ -112,6 +112,26 @@ pub struct Delete {
     pub targets: Vec<TableRef>,
 }
 
+impl What {
+    /// The tables that it may write, without their databases. Of a join, all of them count.
+    pub fn written_tables(&self) -> Vec<String> {
+        let from = match self {
+            What::Insert(insert) => return vec![insert.table.name.clone()],
+            What::Update(update) => &update.choice.from,
+            What::Delete(delete) => &delete.choice.from,
+            What::Select(..) | What::Values(..) | What::Call(..) | What::Explain(..) => return Vec::new(),
+        };
+
+        let factors =
+            from.iter().flat_map(|it| it.joins.iter().map(|join| &join.relation).chain([&it.relation]));
+        let name = |factor: &TableFactor| match factor {
+            TableFactor::Table { name, .. } => Some(name.0.last()?.as_ident()?.value.clone()),
+            _ => None,
+        };
+        factors.filter_map(name).collect()
+    }
+}
+
 impl Syntax {
     /// A statement whose columns need no names.
     pub fn of(what: What) -> Syntax {
@@ -141,8 +161,8 @@ impl Syntax {
 }
 
 /// Returns whether this is the word DUAL, which stands for no table.
-pub fn is_dual(factor: &sqlparser::ast::TableFactor) -> bool {
-    let sqlparser::ast::TableFactor::Table { name, .. } = factor else { return false };
+pub fn is_dual(factor: &TableFactor) -> bool {
+    let TableFactor::Table { name, .. } = factor else { return false };
     let [only] = &name.0[..] else { return false };
     only.as_ident().is_some_and(|word| word.quote_style.is_none() && word.value.eq_ignore_ascii_case("DUAL"))
 }

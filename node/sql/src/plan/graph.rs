@@ -1,7 +1,7 @@
 //! The join graph of one SELECT: its tables, and which of them each condition needs.
 
 use crate::bind::refuse;
-use crate::bind::tree::{Hints, Joins, Part, Relation, Set, Source, Table};
+use crate::bind::tree::{Clause, Hints, Joins, Part, Relation, Set, Source, Table};
 use crate::expr::{ColumnId, Expr};
 use crate::plan::access::{Branch, restrictions};
 use crate::plan::joins::Step;
@@ -38,7 +38,7 @@ pub struct Leaf {
 pub enum Rows {
     Table {
         table: Table,
-        lock: bool,
+        lock: Option<Clause>,
     },
     /// A plan for one run, and the columns from outside that it reads.
     Planned {

@@ -21,7 +21,7 @@ fn paid(step: &Step, wish: Wish<'_>) -> f64 {
 impl Planner<'_, '_> {
     /// Returns whether a leaf is a table that is read without locks.
     pub(super) fn is_plain(&self, leaf: &Leaf) -> bool {
-        self.clever && self.reads_only && matches!(leaf.rows, Rows::Table { lock: false, .. })
+        self.clever && self.reads_only && matches!(leaf.rows, Rows::Table { lock: None, .. })
     }
 
     /// Plans the reading of the leaf `at`. It takes the conditions that it evaluates itself out of `ready`.
@@ -46,7 +46,7 @@ impl Planner<'_, '_> {
             })
             .collect();
         let (table, lock) = match &leaf.rows {
-            Rows::Table { table, lock } => (table, *lock),
+            Rows::Table { table, lock } => (table, lock.is_some()),
             Rows::Planned { .. } if way == Way::Ordered => return None,
             Rows::Planned { step, depends } => {
                 return Some(self.planned(leaf, step, depends, keys, known, wish));

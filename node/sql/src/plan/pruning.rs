@@ -61,7 +61,7 @@ fn is_single(inner: &Joins) -> bool {
 /// Returns whether some table is read with locks.
 fn locks(joins: &Joins) -> bool {
     joins.parts.iter().any(|part| match part {
-        Part::Relation(Relation { source: Source::Table { lock, .. }, .. }) => *lock,
+        Part::Relation(Relation { source: Source::Table { lock, .. }, .. }) => lock.is_some(),
         Part::Relation(Relation { source: Source::Derived { set, .. }, .. }) => {
             !matches!(&**set, Set::Block(block) if !locks(&block.joins))
         }

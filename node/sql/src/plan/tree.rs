@@ -3,7 +3,7 @@
 //! All operators of a query share one row. For each row that it returns, an operator fills its own columns and leaves
 //! the others as they are. So a join copies nothing, and an operator can read the current rows of the tables before it.
 
-use crate::bind::tree::{Grouping, Hints, Table, Window};
+use crate::bind::tree::{Clause, Grouping, Hints, Table, Window};
 use crate::expr::equality::Equality;
 use crate::expr::{ColumnId, Expr, SortKey};
 use crate::plan::access::Access;
@@ -53,7 +53,7 @@ pub struct Scan {
     pub leap: Option<Leap>,
     /// Conditions that need only the row. They are evaluated while the store is read.
     pub filter: Vec<Arc<Expr>>,
-    pub lock: bool,
+    pub lock: Option<Clause>,
     /// The number of rows after which the query will probably stop.
     pub wanted_rows: Option<usize>,
     /// The estimates of the rows that one run reads, and of the share of them that passes the filter.

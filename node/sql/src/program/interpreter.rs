@@ -1,8 +1,8 @@
 //! Decides which statement of a stored program comes next: jumps, calls, cursors, conditions and their handlers.
 
 use crate::bind::refuse;
-use crate::execute::Cx;
 use crate::execute::held::Packed;
+use crate::execute::{Cx, locking};
 use crate::function::Checks;
 use crate::parse::program::{Kind, parse};
 use crate::parse::syntax::{Receiver, Variable, What};
@@ -33,6 +33,8 @@ pub struct Locals {
     pub called: Option<Box<Activation>>,
     /// The tables that the statements around this program write.
     pub writing: Vec<(TableId, bool)>,
+    /// The client's statement inside of which it runs, if it is a function or trigger, or was called by one.
+    pub caller: Option<locking::Kind>,
     /// The names of the running programs, this one last.
     active: Vec<String>,
 }
@@ -139,6 +141,7 @@ impl Activation {
         let mut activation =
             Activation::new(Arc::clone(program), values, Some(program.database.clone()), access);
         activation.locals.active = around.active.iter().chain([&program.name]).cloned().collect();
+        activation.locals.caller = around.caller;
         activation.locals.writing = [&around.writing[..], &cx.memory.writing].concat();
         Ok(activation)
     }

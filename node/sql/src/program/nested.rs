@@ -31,7 +31,8 @@ pub struct Nested {
 }
 
 impl Nested {
-    fn new(program: &Arc<Program>, activation: Activation, cx: &Cx<'_, '_>) -> Nested {
+    fn new(program: &Arc<Program>, mut activation: Activation, cx: &Cx<'_, '_>) -> Nested {
+        activation.locals.caller.get_or_insert(cx.memory.kind);
         let state = &cx.env.vars.state;
         Nested {
             interpreter: Interpreter { stack: vec![activation], parameters: Vec::new() },
@@ -116,9 +117,7 @@ impl Nested {
                 self.before = self.interpreter.may_handle().then(|| env.place());
             }
             self.interpreter.exchange(env.vars);
-            let outer_reads = env.txn.plain_reads;
             let ran = self.statement(env);
-            env.txn.plain_reads = outer_reads;
             self.interpreter.exchange(env.vars);
             match ran {
                 Err(Stop::Pause) => return Err(Stop::Pause),
@@ -140,8 +139,6 @@ impl Nested {
 
     fn statement(&mut self, env: &mut Env<'_>) -> Result<(), Stop> {
         let parsed = self.statement.as_ref().expect("the caller has fetched it");
-        env.lock_sources(&parsed.syntax.what);
-
         if self.run.is_none() {
             if *env.budget == 0 {
                 return Err(Stop::Pause);

@@ -1,11 +1,19 @@
 //! Puts a session's changes of definitions into the log.
+//!
+//! The log refuses such a change if the session has lost a named lock, or if another one has locked the table. In the second
+//! case the session waits for that lock, and tries again.
 
 use super::action::{Action, Drops};
-use super::{Context, Flow, Job, Phase, Progress, Session};
+use super::named::UNLOCK;
+use super::{Context, Flow, Job, Phase, Progress, Session, interrupted};
+use crate::contention::row_locks::Awaited;
+use crate::contention::table_locks;
 use crate::ddl::alter::Alter;
+use crate::local::Local;
 use crate::parse::command::Definition;
 use crate::risks::watch;
-use plait_store::{Done, Error, Isolation, Op, StepResult, Store, Txn, op};
+use plait_base::rare::{self, Site};
+use plait_store::{Done, Error, Isolation, LockMode, Op, StepResult, Store, Txn, op};
 
 /// Returns whether the log has refused a definition because another one came first, so that it must be planned again.
 pub(super) fn is_outdated(alter: &Alter, error: &Error) -> bool {
@@ -19,7 +27,56 @@ pub(super) fn is_outdated(alter: &Alter, error: &Error) -> bool {
     }
 }
 
+impl Job {
+    /// Handles a refusal for a lock. If the session has lost one, the action fails when it begins again.
+    pub(super) fn after_lock(&mut self, action: Action, error: &Error) -> Flow {
+        self.phase = match error.locked_table() {
+            Some(table) => Phase::Locked { action, table: table.to_owned() },
+            None => Phase::Again(action),
+        };
+        Flow::Continue
+    }
+}
+
 impl Session {
+    pub(super) fn order_definition(&self, op: &Op, store: &Store) -> Flow {
+        match self.vars.locks.of_definition(store) {
+            Ok(locks) => Flow::Return(Progress::Order(op.encode_with_locks(&locks))),
+            Err(lost) => Flow::Fail(lost),
+        }
+    }
+
+    /// Does the action once no other session has locked the table.
+    pub(super) fn await_unlocked(
+        &mut self,
+        job: &mut Job,
+        action: Action,
+        table: String,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        rare::mark(Site::DefinitionAwaitsTable);
+        local.queues.leave(ctx.connection);
+        let patience = table_locks::patience(&self.vars);
+        let due = *job.locked_since.get_or_insert(ctx.now.mono) + patience;
+
+        if std::mem::take(&mut job.interrupted) {
+            return Flow::Fail(interrupted());
+        }
+        if store.table_locks_against(&table, LockMode::TableWrite).all(|lock| self.vars.locks.has(&lock.name))
+        {
+            return self.act(job, action, store, ctx);
+        }
+        if ctx.now.mono >= due {
+            return Flow::Fail(Error::TimedOut { what: UNLOCK, waited_ms: patience.as_millis() as u64 });
+        }
+
+        local.queues.wait_for(ctx.connection, Awaited::Lock { seen: store.applied() });
+        job.phase = Phase::Locked { action, table };
+        Flow::Return(Progress::Wait(due))
+    }
+
     /// Plans a table's new definition, and returns the operation to put into the log.
     pub(super) fn alter(
         &mut self,
@@ -45,20 +102,19 @@ impl Session {
             }
             Ok(Some(op)) => {
                 job.phase = Phase::Alter { alter, tries_left };
-                Flow::Return(Progress::Order(op.encode()))
+                self.order_definition(&op, store)
             }
         }
     }
 
     /// Returns the operation that drops the next table. At the end, missing tables are reported: as a note with
     /// IF EXISTS, otherwise as an error. As in MySQL, the existing tables are dropped in both cases.
-    pub(super) fn drop_next(&mut self, job: &mut Job, drops: Drops) -> Flow {
+    pub(super) fn drop_next(&mut self, job: &mut Job, drops: Drops, store: &Store) -> Flow {
         if let Some(name) = drops.names.front() {
             let (name, along, unchecked) = (name.clone(), drops.along.clone(), drops.unchecked);
             let op = op::Drop { name, if_exists: false, along, unchecked, view: drops.view };
-            let op = Op::Drop(op).encode();
             job.phase = Phase::Drop(drops);
-            return Flow::Return(Progress::Order(op));
+            return self.order_definition(&Op::Drop(op), store);
         }
         if !drops.missing.is_empty() {
             let names: Vec<_> = drops.missing.iter().map(|name| self.vars.dotted(name)).collect();

@@ -8,7 +8,7 @@ use crate::session::Context;
 use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_store::txn::Mark;
-use plait_store::{Error, IdRun, Isolation, Locking, Settings, StepResult, Store, TableId, Txn};
+use plait_store::{Error, IdRun, Isolation, Settings, StepResult, Store, TableId, Txn};
 use std::sync::LazyLock;
 
 /// The environment in which a `Work` runs.
@@ -17,6 +17,8 @@ pub(crate) struct Env<'a> {
     pub alone: bool,
     /// True if `txn` is the session's open transaction, and not the work's own.
     pub is_open: bool,
+    /// True if the client has got a part of the result, so the work can't run again.
+    pub is_told: bool,
     pub txn: &'a mut Txn,
     pub store: &'a Store,
     pub local: &'a mut Local,
@@ -45,6 +47,7 @@ pub(crate) fn with_tables<T>(
     work(&mut Env {
         alone: false,
         is_open: false,
+        is_told: false,
         txn,
         store,
         local,
@@ -72,9 +75,6 @@ impl Env<'_> {
     pub fn statement(&mut self) -> Result<(), Error> {
         self.txn.as_galera(self.ctx.galera);
         self.txn.writes_newest = !self.vars.snapshot_isolation(self.ctx);
-        // As in InnoDB, a query that is a transaction of its own needs no locks to be serializable.
-        let shares = self.is_open && self.txn.isolation() == Isolation::Serializable && !self.txn.is_behind();
-        self.txn.plain_reads = if shares { Locking::ForShare } else { Locking::None };
         self.txn.foreign_checks = self.vars.foreign_checks();
         self.txn.statement(self.store, &self.ctx.may_read, &self.ctx.may_go_on)
     }

@@ -40,6 +40,8 @@ pub(crate) struct Job {
     pub(crate) interrupted: bool,
     /// The time since which a statement has waited for a lease.
     pub(super) lease_missed: Option<Mono>,
+    /// The time since which a change of a definition has waited for locked tables.
+    pub(super) locked_since: Option<Mono>,
     /// The time at which its COMMIT first waited for memory.
     pub(crate) lacks_memory_since: Option<plait_base::Mono>,
 }
@@ -59,6 +61,11 @@ pub(crate) enum Phase {
     Next,
     /// The action has found no lease, and is tried again.
     Again(Action),
+    /// The action changes the definition of a table that another session has locked.
+    Locked {
+        action: Action,
+        table: String,
+    },
     Work(Box<Working>),
     /// Waits for the verdict of a commit, and then continues with the action that caused the commit.
     Commit {
@@ -97,6 +104,7 @@ impl Job {
             told: false,
             interrupted: false,
             lease_missed: None,
+            locked_since: None,
         }
     }
 
@@ -128,10 +136,10 @@ impl Job {
     }
 
     /// Lets a script deal with an error. `Ok` means that the request goes on.
-    pub(super) fn recover(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+    pub(super) fn recover(&mut self, error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
         match &mut self.plan {
             Plan::One(_) => Err(error),
-            Plan::Sql(script) => script.recover(error, vars),
+            Plan::Sql(script) => script.recover(error, ends_call, vars),
         }
     }
 
@@ -146,11 +154,15 @@ impl Job {
     /// Returns whether the request waits for the verdict of an operation.
     pub(super) fn waits(&self) -> bool {
         match &self.phase {
-            Phase::Next | Phase::Again(_) => false,
+            Phase::Next | Phase::Again(_) | Phase::Locked { .. } => false,
             Phase::Work(working) => {
                 matches!(
                     working.waits_for,
-                    WaitsFor::Ids(..) | WaitsFor::Commit | WaitsFor::Operation | WaitsFor::Table
+                    WaitsFor::Ids(..)
+                        | WaitsFor::Commit
+                        | WaitsFor::Operation
+                        | WaitsFor::Table
+                        | WaitsFor::Fence(_)
                 )
             }
             Phase::Commit { .. } | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => true,
@@ -165,6 +177,7 @@ impl Job {
             (_, Starving::Locking(_)) => Some("the locks of the statement's tables"),
             (Phase::Work(working), _) => match working.waits_for {
                 WaitsFor::Ids(_) => Some("a block of ids"),
+                WaitsFor::Fence(_) => Some("the log to answer for a silent node"),
                 WaitsFor::Table => Some("the table of locks"),
                 _ => None,
             },
@@ -220,7 +233,7 @@ impl Job {
         }
     }
 
-    pub(super) fn rest_on(&mut self, seqno: Seqno) {
+    pub(crate) fn rest_on(&mut self, seqno: Seqno) {
         self.depends_on = self.depends_on.max(seqno);
     }
 
@@ -250,7 +263,7 @@ impl Job {
 }
 
 /// The error for a statement that has had an `effect` before it was refused.
-fn failed_after(effect: &str, error: &Error, advice: &str) -> Error {
+pub(crate) fn failed_after(effect: &str, error: &Error, advice: &str) -> Error {
     // As in MySQL, a time-out concerns only its statement.
     let code = if error.code().0 == 1205 { 1205 } else { 1105 };
     let text = error.to_string();

@@ -15,6 +15,7 @@ use plait_store::named::{
     Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, lock_on_node, readers_of, table,
     table_on_node,
 };
+use plait_store::op::NamedLocks;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, LockMode, StepResult, Store, TableInfo, Txn, row};
 use std::cell::Cell;
@@ -66,6 +67,11 @@ pub(crate) enum Ask {
         wait: Duration,
         /// Passes over a table that is gone. A statement that locks its own tables may no longer need that one.
         if_exists: bool,
+    },
+    /// Takes the lock of a table that does not exist yet, so that nobody uses it before `CREATE TABLE … SELECT` has filled it.
+    NewTable {
+        table: String,
+        wait: Duration,
     },
     /// Takes [`READ_LOCK`], and the locks of all tables that exist.
     ReadLock {
@@ -164,6 +170,12 @@ impl Held {
         None
     }
 
+    /// The locks on which a change of a definition depends. Fails if the session has lost one.
+    pub fn of_definition(&self, store: &Store) -> Result<NamedLocks, Error> {
+        let names = self.locks.keys().filter(|_| store.acts_as_one_server()).cloned().collect();
+        self.lost(store).map_or(Ok(NamedLocks { names, held_at: store.applied() }), Err)
+    }
+
     /// Makes the commit of `txn` depend on the session's locks. If it has lost any of them, the commit fails.
     pub fn stand_behind(&self, txn: &mut Txn, store: &Store) -> Result<(), Error> {
         if self.locks.is_empty() || !txn.takes_part() || zoo::on(Bug::LockNotFenced) {
@@ -251,7 +263,9 @@ impl Named {
     pub fn waiting_state(&self) -> &'static str {
         match self.ask {
             Ask::Sleep(_) => "User sleep",
-            Ask::LockTables { .. } | Ask::ReadLock { .. } => "Waiting for table metadata lock",
+            Ask::LockTables { .. } | Ask::NewTable { .. } | Ask::ReadLock { .. } => {
+                "Waiting for table metadata lock"
+            }
             Ask::Upto { .. } => "Waiting for GTID to be committed",
             _ => "User lock",
         }
@@ -298,7 +312,10 @@ impl Named {
         };
         let info = match (env.txn.table(env.store, TABLE), &self.ask) {
             (Ok(info), _) => info,
-            (Err(Error::NoTable { .. }), Ask::Get { .. } | Ask::LockTables { .. } | Ask::ReadLock { .. }) => {
+            (
+                Err(Error::NoTable { .. }),
+                Ask::Get { .. } | Ask::LockTables { .. } | Ask::NewTable { .. } | Ask::ReadLock { .. },
+            ) => {
                 return Ok(Turn::Create(table().into()));
             }
             // The table of locks does not exist, so no lock has ever been taken.
@@ -368,6 +385,15 @@ impl Named {
                     env.txn.lock_table(env.store, &info, *table, name, *mode);
                 }
                 take(env, &info, names, &me)?
+            }
+            Ask::NewTable { table, .. } if env.store.table(table, env.store.applied()).is_some() => {
+                Found::Answer(None)
+            }
+            Ask::NewTable { table, wait } => {
+                if env.store.table_locks_against(table, LockMode::TableWrite).next().is_some() {
+                    return self.wait_for_tables(*wait, env);
+                }
+                take(env, &info, [lock_of_table(table)].into(), &me)?
             }
             Ask::ReadLock { wait } => {
                 let tables = env.txn.tables(env.store);
@@ -440,7 +466,9 @@ impl Named {
         };
         match &mut self.statement {
             Some(statement) => statement.answer(answer, vars, ctx).map(Some),
-            None if self.ask == (Ask::UnlockTables { answers: false }) => Ok(None),
+            None if matches!(self.ask, Ask::UnlockTables { answers: false } | Ask::NewTable { .. }) => {
+                Ok(None)
+            }
             None => Ok(Some(StepResult::Done(Done::default()))),
         }
     }

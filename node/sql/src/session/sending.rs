@@ -44,12 +44,15 @@ impl Session {
                 // Deletes need ids and hidden tables too, for example for a trigger or a lock.
                 _ => Sizing::Shrinks,
             },
-            Phase::Next | Phase::Again(_) | Phase::Create | Phase::Alter { .. } | Phase::Drop(_) => {
-                match Op::decode(op) {
-                    Ok(op) if store.grows_catalogue(&op) => Sizing::Grows,
-                    _ => Sizing::Shrinks,
-                }
-            }
+            Phase::Next
+            | Phase::Again(_)
+            | Phase::Locked { .. }
+            | Phase::Create
+            | Phase::Alter { .. }
+            | Phase::Drop(_) => match Op::decode(op) {
+                Ok(op) if store.grows_catalogue(&op) => Sizing::Grows,
+                _ => Sizing::Shrinks,
+            },
         };
 
         let later = job.sending.iter().flat_map(|sending| sending.rest.as_slice());
@@ -97,7 +100,13 @@ impl Session {
                 job.phase = Phase::Commit { txn: Box::new(txn), then };
                 Flow::Return(Progress::Order(op))
             }
-            Ok(None) => self.committed(job, store, ctx, then),
+            Ok(None) => match txn.check_locks(store) {
+                Ok(()) => self.committed(job, store, ctx, then),
+                Err(error) => {
+                    job.rest_on(store.applied());
+                    Flow::Fail(error)
+                }
+            },
         }
     }
 

@@ -3,6 +3,7 @@
 use crate::bind::stored::Target;
 use crate::bind::tree::Table;
 use crate::bind::{Binder, Reach};
+use crate::execute::locking::Kind;
 use crate::execute::{Cx, Memory, Stop};
 use crate::plan::Annex;
 use crate::request::{Change, Step};
@@ -109,7 +110,8 @@ impl Steps {
         by.sort_unstable();
         let key = Bytes::from(whole_key(&info, key)?);
         let (table, schema_version) = (info.id, info.schema_version);
-        Ok(Some(Add { table, schema_version, key, by, stamps: Vec::new() }))
+        Ok(Some(Add { table, schema_version, key, by, stamps: Vec::new() })
+            .filter(|add| env.store.has_row_for(add)))
     }
 
     fn step(&mut self, env: &mut Env<'_>) -> Turn {
@@ -154,12 +156,15 @@ impl Steps {
 
     /// Runs the current step, or begins its write. Returns `None` if the step has no result yet.
     fn try_step(&mut self, env: &mut Env<'_>) -> Result<Option<StepResult>, Error> {
+        let plain = env.lock_of_sources(Kind::Query);
+        let locking = |lock: &bool| if *lock { Locking::ForUpdate } else { plain };
+
         match &self.steps[self.at] {
             Step::Get { table, key, lock } => {
                 let info = env.txn.table(env.store, table)?;
                 let key = whole_key(&info, key)?;
                 let mut found = RowList::new(info.def.visible().len());
-                if let Some(row) = env.txn.look(env.store, &info, &key, Locking::for_update(*lock))? {
+                if let Some(row) = env.txn.look(env.store, &info, &key, locking(lock))? {
                     found.push_cells([row::visible(&row, &info)]);
                 }
                 Ok(Some(rows(&info, found)))
@@ -177,6 +182,7 @@ impl Steps {
                         (Scan::new(info, from, to, *lock), found, 0)
                     }
                 };
+                scan.lock_for(locking(lock), false);
                 let info = scan.info().clone();
                 let limit = if *limit == 0 { u64::MAX } else { *limit };
                 let walk = env.txn.walk(env.store, &mut scan, env.budget, &mut |_, row| {

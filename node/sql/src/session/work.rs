@@ -1,9 +1,10 @@
 //! Runs a session's statement in time slices, until the statement is complete or must wait.
 
-use super::{Flow, Job, Phase, Progress, Session, interrupted};
+use super::{Flow, Job, Phase, Progress, Session, hangs_up, interrupted};
+use crate::contention::asking::{Asked, Unanswered};
+use crate::contention::inquiries::Stage;
 use crate::contention::retry::OVERTAKEN_MAX;
 use crate::contention::row_locks::RowLock;
-use crate::contention::taking::{allow_local_inserts, lock_gaps};
 use crate::local::Local;
 use crate::request::Rest;
 use crate::risks::watch;
@@ -45,6 +46,7 @@ pub(crate) struct Working {
     pub(crate) before: SavedState,
     pub(crate) waits_for: WaitsFor,
     pub(crate) wait_points: Vec<WaitPoint>,
+    pub(crate) asked: Asked,
 }
 
 /// The event for which a statement waits.
@@ -67,6 +69,9 @@ pub(crate) enum WaitsFor {
     Memory(u64),
     /// Has lost a deadlock, and is about to wait for the end of the transaction that has won.
     Winner,
+    /// Has run, and waits for the answers of the other nodes, or for the verdict of the fence that replaces them.
+    Answers(Unanswered),
+    Fence(Unanswered),
 }
 
 impl Working {
@@ -94,6 +99,7 @@ impl Working {
             before,
             waits_for,
             wait_points: Vec::new(),
+            asked: Asked::default(),
         })
     }
 
@@ -134,6 +140,10 @@ impl Session {
         }
 
         working.waits_for = WaitsFor::Nothing;
+        // After a refused commit, the locks that the statement has kept no longer count for other nodes.
+        if local.queues.inquiries.of(ctx.connection).is_some_and(|it| it.stage == Stage::Passed) {
+            local.queues.end_inquiry(ctx.connection);
+        }
         *budget = rare::cut(Site::StatementCut, *budget);
         let before = *budget;
         let turn = self.slice(job, &mut working, store, local, ctx, budget);
@@ -206,30 +216,48 @@ impl Session {
                     ControlFlow::Break(flow) => flow,
                 }
             }
+            Turn::Done(Err(error)) if hangs_up(&error) => self.conclude(job, working, Err(error), store, ctx),
             Turn::Done(Err(error)) if !error.retry() => {
-                working.before.keep_variables(&self.vars);
-                self.failed(job, working, error, store)
+                self.ask_others(job, working, Err(error), store, local, ctx)
             }
             Turn::Done(Err(error)) => match job.lease_due(&error, ctx) {
                 Some(due) if !working.is_told => self.await_lease(job, working, due),
                 _ => self.failed_or_starved(job, working, error, store, local, ctx),
             },
-            Turn::Done(Ok(())) => self.ran(job, working, store, local, ctx),
+            Turn::Done(Ok(())) => self.ask_others(job, working, Ok(()), store, local, ctx),
         }
+    }
+
+    /// Ends a statement that will not run again for a lock or a conflict.
+    pub(crate) fn conclude(
+        &mut self,
+        job: &mut Job,
+        mut working: Box<Working>,
+        outcome: Result<(), Error>,
+        store: &Store,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        let Err(error) = outcome else { return self.ran(job, working, store, ctx) };
+        working.before.keep_variables(&self.vars);
+        self.failed(job, working, error, store)
     }
 
     /// Checks whether the awaited event has occurred. `Continue` means that the statement can run.
     fn waited(
         &mut self,
         job: &mut Job,
-        working: Box<Working>,
+        mut working: Box<Working>,
         store: &Store,
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> ControlFlow<Flow, Box<Working>> {
         let free = matches!(
             working.waits_for,
-            WaitsFor::Nothing | WaitsFor::Position(..) | WaitsFor::RowLock(_) | WaitsFor::Memory(_)
+            WaitsFor::Nothing
+                | WaitsFor::Position(..)
+                | WaitsFor::RowLock(_)
+                | WaitsFor::Memory(_)
+                | WaitsFor::Answers(_)
         );
         if free && std::mem::take(&mut job.interrupted) {
             rare::mark(Site::StatementInterrupted);
@@ -250,6 +278,13 @@ impl Session {
             WaitsFor::RowLock(since) => {
                 return self.waited_for_row_lock(job, working, since, store, local, ctx);
             }
+            WaitsFor::Answers(_) | WaitsFor::Fence(_) => {
+                match std::mem::replace(&mut working.waits_for, WaitsFor::Nothing) {
+                    WaitsFor::Answers(it) => self.waited_for_answers(job, working, it, store, local, ctx),
+                    WaitsFor::Fence(it) => self.waited_for_fence(job, working, it, store, local, ctx),
+                    _ => unreachable!("it was looked at above"),
+                }
+            }
             WaitsFor::Ids(table) => match self.reserved(job, table, store, local) {
                 Ok(()) => return ControlFlow::Continue(working),
                 Err(error) => self.failed(job, working, error, store),
@@ -257,14 +292,12 @@ impl Session {
             WaitsFor::Operation => match job.ruled(store) {
                 Ok((found, changed)) => {
                     watch::added(job, &working, store, local, &mut self.vars);
-                    let mut working = working;
                     let result = working.work.ordered(found as u64, changed as u64, &mut self.vars);
                     job.results.push(result);
                     Flow::Continue
                 }
                 // Rerun the statement as an ordinary update, so that it reads the row and reports the error for that row.
                 Err(Error::OutOfRange { .. }) => {
-                    let mut working = working;
                     working.as_statement = false;
                     self.again(job, working, WaitsFor::Nothing)
                 }
@@ -353,6 +386,7 @@ impl Session {
 
         let mut env = Env {
             is_open,
+            is_told: working.is_told,
             alone: working.as_statement && self.vars.locks.is_empty(),
             txn,
             store,
@@ -380,14 +414,7 @@ impl Session {
     }
 
     /// Called when the statement has run to its end. Commits if the statement runs in its own transaction.
-    fn ran(
-        &mut self,
-        job: &mut Job,
-        mut working: Box<Working>,
-        store: &Store,
-        local: &mut Local,
-        ctx: &Context<'_>,
-    ) -> Flow {
+    fn ran(&mut self, job: &mut Job, mut working: Box<Working>, store: &Store, ctx: &Context<'_>) -> Flow {
         let Some(own) = &mut working.own else {
             let txn = self.txn.as_mut().expect("work has a transaction");
             txn.statement_ended();
@@ -399,7 +426,6 @@ impl Session {
         {
             return self.failed(job, working, error, store);
         }
-        lock_gaps(allow_local_inserts(own, store, local, ctx), local, ctx);
         match job.send(own, store, &self.vars.held) {
             Ok(None) => self.finished(job, working, ctx),
             Ok(Some(op)) => order(job, working, WaitsFor::Commit, op),
@@ -428,7 +454,7 @@ impl Session {
 }
 
 /// Returns an operation to put into the log. The statement then waits for the operation's verdict.
-fn order(job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor, op: Bytes) -> Flow {
+pub(crate) fn order(job: &mut Job, mut working: Box<Working>, waits_for: WaitsFor, op: Bytes) -> Flow {
     working.waits_for = waits_for;
     job.phase = Phase::Work(working);
     Flow::Return(Progress::Order(op))

@@ -2,7 +2,7 @@
 
 use crate::bind::refuse;
 use crate::bind::write::Effect;
-use crate::execute::locking::Locks;
+use crate::execute::locking::Kind;
 use crate::execute::{Cx, Memory, Stop, open};
 use crate::function::Checks;
 use crate::parse::syntax::{Rows, What};
@@ -59,7 +59,7 @@ impl Run {
             _ => (Vec::new(), false),
         };
         let mut memory = Memory::new(&compiled.annex);
-        memory.locks = Locks::of(&compiled.needs, &compiled.effect);
+        memory.kind = Kind::of(&parsed.syntax.what);
         for table in &targets {
             if env.vars.read_only && !table.temporary {
                 return refuse(1792, "25006", "Cannot execute statement in a READ ONLY transaction");
@@ -102,7 +102,8 @@ impl Run {
             &self.row,
             &self.checks,
         )?;
-        add.by.iter().all(|(at, _)| !env.store.is_named(info, *at)).then_some(add)
+        (env.store.has_row_for(&add) && add.by.iter().all(|(at, _)| !env.store.is_named(info, *at)))
+            .then_some(add)
     }
 
     /// Runs a statement without tables, whose budget has no limit.

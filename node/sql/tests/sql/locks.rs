@@ -4,15 +4,21 @@
 //! next line is its answer, or `waits`. A line such as `b: ok 1` is the answer of a statement that has waited.
 //! `a times out` lets the time of that session's wait pass. A line that begins with `##` starts anew with an empty store.
 //! `! queues` turns the row queues on, `! new leader` empties them, and `! import` reloads the third node from a snapshot.
+//! `a waits on` lets up to two seconds pass, in ticks. From `! cut` to `! heal`, the first two nodes lose each other's inquiries.
 //! With `PLAIT_GOLDEN=write`, the answers in the files are replaced.
 
 use crate::kit::*;
 use plait_base::{Mono, Now, Wall};
+use plait_sql::inquiries::Inquiries;
 use plait_sql::row_queues::{Arbiter, Member};
 use plait_sql::*;
 use plait_store::{Op, Versions};
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
+use std::time::Duration;
+
+const PATIENCE: Duration = Duration::from_millis(300);
+const TICK: Duration = Duration::from_millis(25);
 
 pub struct Stage {
     pub cluster: Cluster,
@@ -21,12 +27,17 @@ pub struct Stage {
     /// The time at which each waiting session gives up.
     waiting: BTreeMap<char, Mono>,
     now: Mono,
+    /// True if the two nodes with sessions do not hear each other's inquiries.
+    is_cut: bool,
 }
 
 impl Stage {
     pub fn new(slice: u32) -> Stage {
         let mut cluster = Cluster::new(Settings::default());
         cluster.nodes.iter_mut().for_each(|node| node.slice = slice);
+        for node in &mut cluster.nodes {
+            node.local.queues.inquiries = Inquiries::new(node.local.slot(), PATIENCE);
+        }
         cluster.order(Op::Edit(Versions::BUILD.first_agreement()).encode());
         Stage {
             cluster,
@@ -34,6 +45,7 @@ impl Stage {
             sessions: BTreeMap::new(),
             waiting: BTreeMap::new(),
             now: Mono(0),
+            is_cut: false,
         }
     }
 
@@ -41,9 +53,10 @@ impl Stage {
         match command {
             "queues" => {
                 for node in &mut self.cluster.nodes {
-                    node.local.queues.cluster = Member::new(std::time::Duration::from_secs(1));
+                    node.local.queues.cluster = Member::new(Duration::from_secs(1));
                 }
             }
+            "cut" | "heal" => self.is_cut = command == "cut",
             "new leader" => self.arbiter = Arbiter::default(),
             "import" => reimport(&mut self.cluster.nodes[2]),
             other => panic!("there is no command '{other}'"),
@@ -54,8 +67,30 @@ impl Stage {
         self.waiting.contains_key(&name)
     }
 
-    /// Carries the messages of the row queues.
+    /// Carries the messages of the inquiries, until none is left.
+    fn deliver_inquiries(&mut self) {
+        loop {
+            let mut messages = Vec::new();
+            for node in &mut self.cluster.nodes {
+                let from = node.local.slot();
+                let own = node.local.queues.inquiry_messages(self.now, from, node.store.applied());
+                messages.extend(own.into_iter().map(|(to, message)| (from, to, message)));
+            }
+            if messages.is_empty() {
+                return;
+            }
+
+            messages.retain(|(from, to, _)| !self.is_cut || [*from, *to].contains(&slot(3)));
+            for (from, to, message) in messages {
+                let node = &mut self.cluster.nodes[to.at()];
+                node.local.queues.take_inquiry(self.now, from, message, node.store.applied());
+            }
+        }
+    }
+
+    /// Carries the messages of the inquiries and of the row queues.
     fn deliver(&mut self) {
+        self.deliver_inquiries();
         for node in &mut self.cluster.nodes {
             for letter in node.local.queues.letters(node.store.applied()) {
                 self.arbiter.take(self.now, node.local.slot(), letter);
@@ -85,25 +120,43 @@ impl Stage {
         }
     }
 
+    /// Runs a session, and then all that are woken.
+    fn run_called(&mut self, first: Option<char>, answers: &mut BTreeMap<char, String>) {
+        let mut called = VecDeque::from_iter(first.map(u64::from));
+        loop {
+            self.cluster.nodes.iter_mut().for_each(|node| node.local.queues.applied(&node.store));
+            self.deliver();
+            called.extend(self.cluster.nodes.iter_mut().flat_map(|node| node.local.queues.called()));
+            let Some(name) = called.pop_front().map(|number| char::from(number as u8)) else { break };
+            if self.sessions[&name].busy() {
+                answers.extend(self.run(name).map(|answer| (name, answer)));
+            }
+        }
+    }
+
     /// Runs one line of a script, and then the sessions that it has woken.
     pub fn play(&mut self, line: &str, out: &mut String) {
         let name = line.chars().next().expect("a line begins with a name");
+        let mut answers = BTreeMap::new();
         if let Some((_, text)) = line.split_once("> ") {
             let slot = slot(if name < 'x' { 1 } else { 2 });
             let session = self.sessions.entry(name).or_insert_with(|| Session::new(slot));
             if session.start(Request::Sql { text: text.into(), multi: true }).is_err() {
                 return out.push_str("still waits\n");
             }
-        } else {
+        } else if line.ends_with(" times out") {
             self.now = self.now.max(self.waiting[&name]);
+        } else {
+            let end = self.now + Duration::from_secs(2);
+            while self.waits(name) && self.now < end {
+                self.now = self.now + TICK;
+                self.cluster.nodes.iter_mut().for_each(|node| node.local.queues.tick(self.now));
+                self.run_called(None, &mut answers);
+            }
         }
-        let (mut called, mut answers) = (VecDeque::from([u64::from(name)]), BTreeMap::new());
-        loop {
-            self.cluster.nodes.iter_mut().for_each(|node| node.local.queues.applied(&node.store));
-            self.deliver();
-            called.extend(self.cluster.nodes.iter_mut().flat_map(|node| node.local.queues.called()));
-            let Some(name) = called.pop_front().map(|number| char::from(number as u8)) else { break };
-            answers.extend(self.run(name).map(|answer| (name, answer)));
+
+        if self.sessions[&name].busy() {
+            self.run_called(Some(name), &mut answers);
         }
         writeln!(out, "{}", answers.remove(&name).as_deref().unwrap_or("waits")).expect("it is a string");
         answers.iter().for_each(|(name, answer)| writeln!(out, "{name}: {answer}").expect("it is a string"));
@@ -138,7 +191,9 @@ fn played(script: &str, slice: u32) -> String {
         if let Some(command) = line.strip_prefix("! ") {
             stage.command(command);
         }
-        let is_input = line.get(1..).is_some_and(|rest| rest.starts_with("> ") || rest == " times out");
+        let is_input = line
+            .get(1..)
+            .is_some_and(|rest| rest.starts_with("> ") || [" times out", " waits on"].contains(&rest));
         if is_input || line.is_empty() || line.starts_with(['#', '!']) {
             writeln!(out, "{line}").expect("it is a string");
         }

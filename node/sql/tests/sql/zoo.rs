@@ -36,6 +36,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::PiecesCommitAlone
         | Bug::RemovalNotExported
         | Bug::DenseBlocksOverlap => return None,
+        Bug::CommitDuringQuestionMissed | Bug::AskersPassEachOther => return None,
         Bug::EditNotCertified | Bug::RenameHalfDone | Bug::AgreedByTwo => return None,
         Bug::FailedStatementStays
         | Bug::VictimStaysOpen
@@ -82,6 +83,12 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::RemovedEntryForgotten
         | Bug::LockCountsFromChange
         | Bug::IntentionNotTaken
+        | Bug::OpenWriteHidden
+        | Bug::SilentNodeNotFenced
+        | Bug::AskersWaitForEver
+        | Bug::ReaderLocksNotChecked
+        | Bug::ParentAllowsUpdate
+        | Bug::DefinitionIgnoresLocks
         | Bug::ReaderNotCertified => "locks::scripts_of_several_sessions",
         Bug::IdMarkLost => "ids::no_id_is_handed_out_twice_nor_outside_its_class",
     })

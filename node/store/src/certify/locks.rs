@@ -47,7 +47,7 @@ impl Store {
         }
 
         let may_meet_marks = set.checks_marks && self.lock_marks.newest() > keys.read_at;
-        while may_meet_marks && let Some(rival) = lock.mode.rivals().nth(cursor.modes) {
+        while may_meet_marks && let Some(rival) = lock.mode.rivals(Some(origin)).nth(cursor.modes) {
             let space = set.space(lock);
             let range = MarkRange::new(space, rival, &keys.from, keys.to.as_deref());
             let from = cursor.from.take().unwrap_or(range.from);
@@ -115,7 +115,7 @@ impl Store {
     }
 
     /// Certifies a changed row against the marks. It must have passed [`certify_row`](Store::certify_row).
-    pub(crate) fn certify_row_lock(&self, set: &WriteSet, op: &RowOp) -> Result<(), Error> {
+    pub(crate) fn certify_row_lock(&self, set: &WriteSet, op: &RowOp, origin: Slot) -> Result<(), Error> {
         if self.lock_marks.newest() <= op.locked_at || zoo::on(Bug::WriteIgnoresMarks) {
             return Ok(());
         }
@@ -125,7 +125,8 @@ impl Store {
         let before = table.rows.get(&op.key).and_then(|entry| info.row(entry.newest));
         let after = row_after(&op.change, before.as_deref());
 
-        match self.mark_against_change(info, &op.key, [before.as_deref(), after.as_deref()], op.locked_at) {
+        let change = [before.as_deref(), after.as_deref()];
+        match self.mark_against_change(info, &op.key, change, op.locked_at, Some(origin)) {
             Some(winner) => Err(lock_conflict(info, &op.key, op.locked_at, winner)),
             None => Ok(()),
         }
@@ -138,6 +139,7 @@ impl Store {
         key: &[u8],
         [before, after]: [Option<&[u8]>; 2],
         since: Seqno,
+        origin: Option<Slot>,
     ) -> Option<Seqno> {
         if self.lock_marks.newest() <= since {
             return None;
@@ -148,17 +150,19 @@ impl Store {
             (_, None) => LockMode::Exclusive,
             _ => LockMode::Update,
         };
-        let mut newest = self.newest_mark((info.id, None), mode.rivals(), key);
+        let mut newest = self.newest_mark((info.id, None), mode.rivals(origin), key);
 
         for (at, def, [old, new]) in index::moves(info, key, before, after) {
             let space = (info.id, Some(at));
             if let Some(entry) = new.filter(|_| !zoo::on(Bug::IndexGapIgnored)) {
                 // Two rows never have the same entry of an index that is not unique.
-                let rivals = LockMode::Insert.rivals().filter(|mode| def.unique || *mode == LockMode::Gap);
+                let rivals = LockMode::Insert
+                    .rivals(origin)
+                    .filter(|mode| def.unique || *mode == LockMode::Gap || mode.is_fence());
                 newest = newest.max(self.newest_mark(space, rivals, &entry));
             }
             if let Some(entry) = old.filter(|_| def.unique && self.follows_law()) {
-                newest = newest.max(self.newest_mark(space, LockMode::Exclusive.rivals(), &entry));
+                newest = newest.max(self.newest_mark(space, LockMode::Exclusive.rivals(origin), &entry));
             }
         }
         (newest > since).then_some(newest)

@@ -2,14 +2,14 @@
 //!
 //! Each request for a lock on the node is recorded with the node's position ([`Txn::record_locks`]). The write-set names
 //! the locks, and the log certifies them (`certify::locks`). A transaction that neither changes a row nor locks one
-//! exclusively has no write-set ([`Txn::takes_part`]).
+//! exclusively has no write-set ([`Txn::takes_part`]), and checks its locks by itself ([`Txn::check_locks`]).
 
 use crate::conflicts::LockMode;
-use crate::op::{ReadRange, WriteSet};
+use crate::op::{HeldLock, ReadRange, WriteSet};
 use crate::store::Store;
 use crate::table::{TableId, TableInfo};
 use crate::txn::held::{Guard, LockedKeys};
-use crate::txn::locks::{KeyRange, KeySpace, LockPurpose, LockRequest, Wanted, is_unique_value};
+use crate::txn::locks::{KeyRange, LockPurpose, LockRequest, Wanted, is_unique_value};
 use crate::txn::{Isolation, Txn};
 use crate::zoo::{self, Bug};
 use crate::{Error, names};
@@ -167,49 +167,32 @@ impl Txn {
         ReadRange { table, index, from, to, read_at }
     }
 
-    /// Prepares the commit at `READ COMMITTED`, where this node's other transactions may insert what a search did not
-    /// find. Such searches are no longer certified. `is_local` tells whether an operation came from this node, and
-    /// `is_entering` whether another of its transactions is inserting one of these keys.
-    pub fn allow_local_inserts(
-        &mut self,
-        store: &Store,
-        is_local: impl Fn(Seqno) -> bool,
-        is_entering: impl Fn(KeySpace, &KeyRange) -> bool,
-    ) {
-        if self.isolation != Isolation::ReadCommitted {
-            return;
+    /// Ends a transaction that takes no part. It fails if another node has changed what it has locked.
+    pub fn check_locks(&mut self, store: &Store) -> Result<(), Error> {
+        // At SERIALIZABLE all reads are from one snapshot, whatever has happened since.
+        let is_exempt = self.galera || self.isolation == Isolation::Serializable;
+        if is_exempt || self.held.iter().next().is_none() || zoo::on(Bug::ReaderLocksNotChecked) {
+            return Ok(());
         }
+        self.definitions.check(store, |_| true)?;
 
-        let has_local_insert = |keys: &LockedKeys, at: Seqno| {
-            let mut set = WriteSet::default();
-            let range = self.range_in(&mut set, keys, at);
-            if store.table_as(&self.tables[&keys.space.0].info).is_none() {
-                return false;
+        for (keys, taken) in self.held.iter() {
+            let mode = if let Guard::Lock(mode) = keys.guard { mode } else { LockMode::Gap };
+            // The transaction has read nothing after its last search, so an idle worker may have ended right there.
+            let is_last_search = taken.at >= self.current
+                && (taken.purpose, mode) != (LockPurpose::ForShare, LockMode::Shared);
+            if is_last_search || store.tables.get(&keys.space.0).is_none_or(|table| table.changed <= taken.at)
+            {
+                continue;
             }
-            let verdict = store.certify_range(&set, &range, &mut None, Slot::ALL[0], &mut { u32::MAX });
-            matches!(verdict, Some(Err(Error::Conflict { winner, .. })) if is_local(winner))
-        };
-        let searched = self.held.iter().filter(|(keys, _)| keys.guard == Guard::Searched);
-        let excused = searched
-            .filter(|(keys, it)| is_entering(keys.space, &keys.keys()) || has_local_insert(keys, it.at));
 
-        let excused: Vec<LockedKeys> = excused.map(|(keys, _)| keys.clone()).collect();
-        if !excused.is_empty() {
-            self.held.remove(|keys, _| excused.binary_search(keys).is_ok());
+            let mut set = WriteSet::default();
+            let lock = HeldLock { mode, keys: self.range_in(&mut set, keys, taken.at) };
+            let verdict =
+                store.certify_locked_rows(&set, &lock, mode, &mut None, Slot::ALL[0], &mut { u32::MAX });
+            verdict.expect("the budget has no limit")?;
         }
-    }
-
-    /// The requests that keep this node's inserts out of the searches that stay certified, while the commit is under way.
-    pub fn searched_gaps(&self) -> Vec<LockRequest> {
-        if self.isolation != Isolation::ReadCommitted {
-            return Vec::new();
-        }
-
-        let gap = |keys: &LockedKeys| Wanted::Gap { keys: keys.keys(), below: false };
-        let searched = self.held.iter().filter(|(keys, _)| keys.guard == Guard::Searched);
-        searched
-            .map(|(keys, _)| LockRequest { space: keys.space, wanted: gap(keys), purpose: None })
-            .collect()
+        Ok(())
     }
 
     /// The memory that the recorded locks need until the commit is applied.

@@ -57,6 +57,8 @@ impl Txn {
             }
         }
         self.add_locks(store, &mut set);
+        self.definitions
+            .add_to(&mut set, checks_marks && store.follows_law() && !zoo::on(Bug::IntentionNotTaken));
         if zoo::on(Bug::LastSeenAtCommit) {
             let at = store.applied();
             set.rows.iter_mut().for_each(|row| (row.read_at, row.locked_at) = (at, at));
@@ -87,7 +89,7 @@ impl Txn {
                 (Some(row), _) => {
                     row.read_at = row.read_at.min(at);
                     // The row's new index entries were locked only by the change, so a lock that has held does not count.
-                    if store.newest_mark(keys.space, LockMode::Update.rivals(), &row.key) > at {
+                    if store.newest_mark(keys.space, LockMode::Update.rivals(None), &row.key) > at {
                         row.locked_at = row.locked_at.min(at);
                     }
                 }
@@ -111,6 +113,9 @@ impl Txn {
         let is_of_value = keys.space.1.is_some() && !matches!(mode, LockMode::Gap | LockMode::Insert);
 
         match mode {
+            LockMode::Parent if store.follows_law() && !self.galera && !zoo::on(Bug::ParentAllowsUpdate) => {
+                Some(Named::Lock(LockMode::Shared))
+            }
             _ if store.follows_law() && !self.galera => Some(Named::Lock(mode)),
             LockMode::Parent => Some(Named::Existing),
             _ if self.galera || mode.is_of_table() || is_of_value => None,

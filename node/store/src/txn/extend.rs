@@ -128,7 +128,7 @@ impl Txn {
     /// Returns whether the snapshot moved.
     pub fn extend(&mut self, store: &Store) -> bool {
         let (Some(at), now) = (self.snapshot, store.applied()) else { return false };
-        if now <= at || self.sees_newest() {
+        if now <= at || self.sees_newest() || self.definitions.check(store, |_| true).is_err() {
             return false;
         }
         // As in InnoDB, a look at the catalogue does not fix the snapshot.

@@ -1,9 +1,9 @@
 //! Foreign keys in a transaction: a child row needs its parent, and a deleted or changed parent affects its
 //! children.
 //!
-//! Invariant: when the write-set is applied, the parent of each written row exists. Its key is locked in the mode
-//! `Parent`, which between nodes allows changes of the row's other columns. When a parent is deleted, the
-//! key range of its children is certified as under `FOR UPDATE`, so no child is missed.
+//! Invariant: when the write-set is applied, the parent of each written row exists. Its key has a shared lock, as in
+//! InnoDB. When a parent is deleted, the key range of its children is certified as under `FOR UPDATE`, so no
+//! child is missed.
 //! Cascades run in slices after the parent's change. Before the next change, the caller must call
 //! [`Txn::cascade`] until all cascades are complete.
 //! Not here: references between table definitions (`crate::foreign`).
@@ -175,11 +175,12 @@ impl Txn {
             return self.lock_absent(store, info, index, key, LockMode::Shared);
         }
         if index.is_none() {
-            self.queued.lock(info.id, key, LockMode::Parent);
+            self.queued.lock(info.id, key, LockMode::Shared);
         }
 
         let purpose = (!zoo::on(Bug::ParentNotCertified)).then_some(LockPurpose::Foreign);
         self.locking_for(purpose, |txn| txn.lock(space, key, LockMode::Parent));
+        self.note_found(space, key, LockMode::Shared);
         if !self.lists_locks {
             self.certify_since(
                 info,
@@ -316,12 +317,11 @@ impl Txn {
 
     /// Returns the definition of a child table, for a cascade from its parent.
     fn table_of(&mut self, store: &Store, id: TableId) -> Result<Arc<TableInfo>, Error> {
-        let (at, table) = (self.at(), &store.tables[&id]);
-        let then = table.head_at(at).filter(|_| table.exists_at(at));
-        let now = table.head_at(store.applied()).map(|head| head.info.schema_version);
-        match then.filter(|head| Some(head.info.schema_version) == now) {
+        let table = &store.tables[&id];
+        let newest = table.head_at(store.applied()).filter(|_| table.exists_at(store.applied()));
+        match newest.filter(|head| self.can_reach(store, &head.info)) {
             Some(head) => {
-                self.rest_on_definition(store, &head.info);
+                self.use_definition(store, &head.info);
                 Ok(Arc::clone(&head.info))
             }
             None => {

@@ -26,7 +26,7 @@ pub(super) enum Guard {
     Lock(LockMode),
     /// No row there may change. A read leaves no mark, and is certified under Galera's rules too.
     Read,
-    /// Like a read, for a search that locks no gaps. Galera's rules leave it out.
+    /// Like a read, for the search of a FULLTEXT key, which locks no gaps. Galera's rules leave it out.
     Searched,
 }
 

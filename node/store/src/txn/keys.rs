@@ -48,7 +48,7 @@ impl Txn {
         let (info, index) = (table.info(), &table.indexes[n]);
         let (def, changed) = (&info.def.indexes[n], index.entered.max(index.left));
         // Each row has one entry for its newest version, so any further entry belongs to an older version.
-        if self.locking(scan.locking).mode().is_some()
+        if scan.locking.mode().is_some()
             || def.fulltext
             || changed > self.at()
             || index.entries.len() as u64 != table.live

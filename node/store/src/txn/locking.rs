@@ -4,8 +4,8 @@
 //! Invariant: such a read never passes over a row that matches in the newest state. If the row is newer than what the
 //! statement sees, the read reports a conflict, and the session runs the statement again or ends the transaction.
 //!
-//! All locks are certified, except those beyond the searched range. Two kinds of search are certified although they lock no
-//! gap: that of a FULLTEXT key, and at `READ COMMITTED` one that finds nothing for a write, or meets its own new entry.
+//! All locks are certified, except those beyond the searched range. The search of a FULLTEXT key is certified although it locks
+//! no gap. The other nodes are asked about the searched keys (`searches`).
 
 use crate::conflicts::LockMode;
 use crate::error::Error;
@@ -56,7 +56,8 @@ struct Trail {
     lost: Option<(Vec<u8>, Seqno)>,
     /// True if a row meets the conditions of `FOR UPDATE`.
     has_match: bool,
-    has_own_entry: bool,
+    /// True if the row of a unique value does not meet the other conditions.
+    has_missed: bool,
     ended: Walk,
 }
 
@@ -126,11 +127,6 @@ impl Scan {
 }
 
 impl Txn {
-    /// How a read with this purpose is done in the current statement.
-    pub fn locking(&self, asked: Locking) -> Locking {
-        if asked == Locking::None { self.plain_reads } else { asked }
-    }
-
     /// Reads a row by its key for a purpose that locks it. The transaction has not written that key.
     pub(super) fn look_locking<'s>(
         &mut self,
@@ -156,12 +152,7 @@ impl Txn {
         match row {
             Some(_) if locking == Locking::ForUpdate => self.note_firm(info),
             Some(_) => {}
-            None => {
-                self.lock_absent(store, info, None, key, mode);
-                if !locking.is_clause() {
-                    self.note_missed(info, None, KeyRange::between(key, key));
-                }
-            }
+            None => self.lock_absent(store, info, None, key, mode),
         }
         Ok(row)
     }
@@ -178,6 +169,7 @@ impl Txn {
         let Some(entry) = self.unaltered(store, info)?.rows.get(key) else { return Ok(None) };
         if entry.newest.is_row() {
             self.lock((info.id, None), key, mode);
+            self.note_found((info.id, None), key, mode);
         }
         if entry.newest.seqno > self.seen_by_writes() {
             return Err(self.lost(info, key, entry.newest.seqno));
@@ -197,6 +189,7 @@ impl Txn {
     ) {
         let end = if index.is_none() { key::after(key) } else { key::past(key) };
         let (keys, keep) = (KeyRange { from: key.to_vec(), to: Some(end.clone()) }, self.locks_gaps());
+        self.note_searched((info.id, index), &keys, LockMode::Gap);
         self.want((info.id, index), Wanted::Searched { keys, rows: None, mode, backwards: false, keep });
         if keep {
             self.lock_gap_below(store, info, index, key);
@@ -204,15 +197,28 @@ impl Txn {
         }
     }
 
-    /// Tells that the row of the last [`look`](Txn::look) does not match. At `READ COMMITTED` it is not certified,
-    /// and a write does not keep its lock.
+    /// Locks a row that a scan with SKIP LOCKED has found. It must not wait for an open write of another node.
+    pub fn take(
+        &mut self,
+        store: &Store,
+        info: &Arc<TableInfo>,
+        key: &[u8],
+        locking: Locking,
+    ) -> Result<(), Error> {
+        let searches = std::mem::take(&mut self.searches);
+        let taken = self.look(store, info, key, locking).map(drop);
+        self.searches = searches;
+        taken
+    }
+
+    /// Tells that the row of the last [`look`](Txn::look) does not match. At `READ COMMITTED`, an UPDATE or
+    /// DELETE does not keep its lock.
     pub fn pass_over(&mut self, info: &TableInfo, key: &[u8], locking: Locking) {
         let is_own = self.has_inserted((info.id, None), key);
-        if locking.mode().is_none() || is_own {
-            return;
-        }
+        let Some(mode) = locking.mode().filter(|_| !is_own) else { return };
+        self.note_searched((info.id, None), &KeyRange::between(key, key), mode);
         self.is_firm = self.was_firm;
-        if self.isolation != Isolation::ReadCommitted {
+        if self.isolation != Isolation::ReadCommitted || mode != LockMode::Update {
             return;
         }
 
@@ -220,7 +226,7 @@ impl Txn {
             && let Wanted::Key { key: locked, keep, .. } = &mut request.wanted
             && **locked == *key
         {
-            *keep = locking.is_clause();
+            *keep = false;
             request.purpose = None;
         }
         self.queued.unlock(info.id, key);
@@ -236,7 +242,7 @@ impl Txn {
         matches: &mut Matcher<'_>,
         each: &mut Visitor<'_>,
     ) -> Result<Walk, Error> {
-        let locking = self.locking(scan.locking);
+        let locking = scan.locking;
         self.access_for_scan(scan, locking.mode().map(|_| LockMode::Gap));
 
         let Some(mode) = locking.mode() else {
@@ -252,7 +258,7 @@ impl Txn {
         let gaps = self.isolation != Isolation::ReadCommitted;
         let rules = Rules { locking, mode, gaps, lists_rows: is_read || self.queued.wants(mode) };
         let before = *budget;
-        let trail = self.visit(table, scan, rules, budget, matches, each);
+        let mut trail = self.visit(table, scan, rules, budget, matches, each);
 
         let purpose = scan.purpose(locking);
         self.locking_for(purpose, |txn| txn.lock_trail(store, scan, rules, &trail));
@@ -283,8 +289,8 @@ impl Txn {
         }
 
         scan.has_found |= !trail.rows.is_empty();
-        scan.has_own_entry |= trail.has_own_entry;
-        scan.last = trail.last.or(scan.last.take());
+        scan.last = trail.last.take().or(scan.last.take());
+        self.note_trail(scan, rules, &trail);
         self.searched(store, scan, trail.ended, is_read && gaps);
         Ok(trail.ended)
     }
@@ -299,13 +305,44 @@ impl Txn {
             self.certify_since(info, LockedKeys::range(space, Guard::Read, &keys), store.applied());
         } else if scan.is_fulltext() && self.locks_gaps() {
             self.certify_since(info, LockedKeys::range(space, Guard::Searched, &keys), store.applied());
-        } else if ended == Walk::End {
-            let has_missed = !scan.has_found && scan.is_equality() && !self.locking(scan.locking).is_clause();
-            // On one node, a rival that inserts and searches likewise would wait for the scan's own entry.
-            if has_missed || scan.has_own_entry {
-                self.note_missed(info, scan.index, keys);
+        }
+    }
+
+    /// Notes the keys of one call of a scan at which it would have waited for a transaction of its own node.
+    fn note_trail(&mut self, scan: &Scan, rules: Rules, trail: &Trail) {
+        // A foreign key's scan belongs to a write, so certification finds its conflicts.
+        if scan.foreign {
+            return;
+        }
+        let (rows, waits_for_all) = ((scan.info.id, None), !self.waits_only_for_matches(scan, rules));
+        if scan.is_unique_lookup() && scan.has_found && !trail.has_missed {
+            return trail
+                .rows
+                .iter()
+                .for_each(|(entry, _)| self.note_found(rows, scan.row_key(entry), rules.mode));
+        }
+
+        if waits_for_all && let Some(keys) = scan.walked(trail.ended) {
+            self.note_searched((scan.info.id, scan.index), &keys, LockMode::Gap);
+        }
+        match (trail.rows.first(), trail.rows.last()) {
+            (Some((first, _)), Some((last, _))) if waits_for_all && scan.index.is_none() => {
+                self.note_searched(rows, &KeyRange::between(first.min(last), first.max(last)), rules.mode);
+            }
+            _ => {
+                for (entry, _) in trail.rows.iter().filter(|(_, keep)| waits_for_all || *keep) {
+                    let key = scan.row_key(entry);
+                    self.note_searched(rows, &KeyRange::between(key, key), rules.mode);
+                }
             }
         }
+    }
+
+    /// As in MariaDB, some scans pass over locked rows whose committed values do not match.
+    fn waits_only_for_matches(&self, scan: &Scan, rules: Rules) -> bool {
+        let is_semi_consistent =
+            rules.locking == Locking::Update && !rules.gaps && scan.index.is_none() && self.writes_newest;
+        is_semi_consistent || scan.is_fulltext()
     }
 
     /// Gives the next rows of a locking scan to the visitor.
@@ -319,7 +356,7 @@ impl Txn {
         each: &mut Visitor<'_>,
     ) -> Trail {
         let (info, at, part) = (&*scan.info, self.seen_by_writes(), self.tables.get(&scan.info.id));
-        let def = scan.index.map(|at| &info.def.indexes[at]);
+        let (def, is_lookup) = (scan.index.map(|at| &info.def.indexes[at]), scan.is_unique_lookup());
         let newest = scan.index.map_or(Seqno::ZERO, |index| table.indexes[index].left.min(at));
         let mut trail = Trail {
             rows: Vec::new(),
@@ -329,7 +366,7 @@ impl Txn {
             newest,
             lost: None,
             has_match: false,
-            has_own_entry: false,
+            has_missed: false,
             ended: Walk::End,
         };
         let ([mut theirs, mut own], mut last) = (entries(table, part, scan), None);
@@ -355,11 +392,6 @@ impl Txn {
             let (mut is_row, mut row) = (false, None);
             if let Some(write) = write {
                 row = write.now.as_deref().filter(|_| order.is_ge()).map(Cow::Borrowed);
-                let was_here = |base: &Vec<u8>| {
-                    def.is_none_or(|def| def.fulltext || index::place_of(info, def, base).0 == place)
-                };
-                trail.has_own_entry |=
-                    !rules.gaps && row.is_some() && !write.base.as_ref().is_some_and(was_here);
                 // A row that the transaction has deleted still ends a gap.
                 is_row = row.is_some() || write.base.is_some() && def.is_none();
             } else if let Some(versions) = stored.or_else(|| table.rows.get(key)) {
@@ -392,6 +424,7 @@ impl Txn {
             if keep && rules.locking == Locking::ForUpdate && !self.is_firm && !trail.has_match {
                 trail.has_match = !rules.gaps || matches(&row);
             }
+            trail.has_missed |= is_lookup && !matches(&row);
             if keep && write.is_none() && rules.lists_rows {
                 trail.read.push(key.to_vec());
             }
@@ -405,10 +438,7 @@ impl Txn {
 
     /// Requests the locks for what one call of a scan has passed.
     fn lock_trail(&mut self, store: &Store, scan: &Scan, rules: Rules, trail: &Trail) {
-        // As in MariaDB, such an UPDATE passes over locked rows whose committed values do not match.
-        let passes =
-            rules.locking == Locking::Update && !rules.gaps && scan.index.is_none() && self.writes_newest;
-        if passes || scan.is_fulltext() {
+        if self.waits_only_for_matches(scan, rules) {
             for (entry, _) in trail.rows.iter().filter(|(_, keep)| *keep) {
                 self.lock((scan.info.id, None), scan.row_key(entry), rules.mode);
             }
@@ -526,14 +556,6 @@ impl Txn {
             if keep && scan.backwards {
                 self.lock_gap_below(store, info, scan.index, scan.lock_key(&next));
             }
-        }
-    }
-
-    /// Makes certification check that no row has entered a range, if the isolation level locks no gaps.
-    pub(super) fn note_missed(&mut self, info: &Arc<TableInfo>, index: Option<usize>, keys: KeyRange) {
-        let is_needed = self.isolation == Isolation::ReadCommitted && self.records_locks(info);
-        if is_needed && !zoo::on(Bug::MissedKeyNotCertified) {
-            self.certify(info, LockedKeys::range((info.id, index), Guard::Searched, &keys));
         }
     }
 }

@@ -27,7 +27,7 @@ const DELETED_MAX: usize = 64;
 /// The purpose of a read. It decides which rows the read sees, what it locks, and what is certified.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub enum Locking {
-    /// A read without a locking clause. It sees the snapshot, unless [`Txn::plain_reads`] says otherwise.
+    /// A plain read. It sees the snapshot.
     #[default]
     None,
     /// The search of `SKIP LOCKED`. It sees the rows that a write would see, and locks nothing.

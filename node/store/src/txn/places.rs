@@ -210,6 +210,7 @@ impl Txn {
                 // InnoDB locks the gap below a duplicate too, at every level.
                 self.lock_gap_below(store, info, Some(n), &place);
                 self.lock((info.id, Some(n)), &place, mode);
+                self.note_found((info.id, Some(n)), &place, mode);
                 // The primary key that the new row has claimed may not be needed.
                 self.undone = self.undone.max(Some(Undone::InStatement));
             }

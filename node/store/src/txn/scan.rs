@@ -35,8 +35,6 @@ pub struct Scan {
     /// Number of keys that a locking scan has looked at, and whether one of them had a row.
     pub(super) looked: u64,
     pub(super) has_found: bool,
-    /// True if it has met an entry that its own transaction has added.
-    pub(super) has_own_entry: bool,
     /// True if the scan looks for children of a foreign key.
     pub(super) foreign: bool,
     /// See [`Scan::covering`].
@@ -73,7 +71,6 @@ impl Scan {
             goes_to_end: false,
             looked: 0,
             has_found: false,
-            has_own_entry: false,
             foreign: false,
             is_covering: false,
             backwards: false,

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::txn::held::{Guard, LockedKeys};
-use crate::txn::locks::{KeyRange, is_unique_value};
+use crate::txn::locks::is_unique_value;
 use crate::txn::{Found, Isolation, Txn, Write, entry};
 use crate::value::Value;
 use crate::{index, key, row};
@@ -27,7 +27,6 @@ impl Txn {
         let found = self.occupant(store, info, key, LockMode::Update)?;
         if found.row.is_none() && !found.own {
             self.lock_absent(store, info, None, key, LockMode::Update);
-            self.note_missed(info, None, KeyRange::between(key, key));
         }
         Ok(found)
     }
@@ -154,7 +153,7 @@ impl Txn {
 
         if !is_overwritten
             && !is_value_taken
-            && store.mark_against_change(info, key, change, locked_at).is_none()
+            && store.mark_against_change(info, key, change, locked_at, None).is_none()
         {
             write.locked_at = store.applied();
         }

@@ -2,7 +2,6 @@
 
 use crate::invariant::law::Lock;
 use plait_base::Slot;
-use plait_store::conflicts::Conflict;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A read asks for the receipts of so many earlier transactions.
@@ -39,7 +38,7 @@ pub struct History {
 }
 
 fn conflicts(a: &[Lock], b: &[Lock]) -> bool {
-    a.iter().any(|first| b.iter().any(|second| first.conflict(second) == Conflict::Everywhere))
+    a.iter().any(|first| b.iter().any(|second| first.conflicts(second)))
 }
 
 impl History {

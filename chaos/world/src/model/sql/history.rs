@@ -52,7 +52,7 @@ pub struct History {
 }
 
 fn is_preparation(op: &Op) -> bool {
-    matches!(op, Op::Piece(_) | Op::Reserve { .. })
+    matches!(op, Op::Piece(_) | Op::Reserve { .. } | Op::Fence(_))
         || matches!(op, Op::Create(def) if def.name == named::TABLE)
 }
 

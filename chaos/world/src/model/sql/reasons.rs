@@ -44,7 +44,9 @@ impl Reasons {
                     self.winners.insert(op.seqno, index);
                     match Op::decode(&op.op) {
                         Ok(Op::Piece(_)) => self.piece = index,
-                        Ok(Op::WriteSet(_) | Op::Add(_) | Op::Assemble(_) | Op::Purge { .. }) => {}
+                        Ok(
+                            Op::WriteSet(_) | Op::Add(_) | Op::Assemble(_) | Op::Purge { .. } | Op::Fence(_),
+                        ) => {}
                         _ => self.defined = index,
                     }
                 }

@@ -7,9 +7,11 @@
 use super::ranges::RangeSet;
 use plait_base::rare::{self, Site};
 use plait_store::key::{self, Key};
+use plait_store::txn::Searched;
 use plait_store::txn::locks::{KeyRange, KeySpace, Undone};
 use plait_store::{LockMode, TableId};
 use std::cmp::Reverse;
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Maximum number of keys and ranges that one transaction holds. It still waits for further ones, but does not keep them,
@@ -21,11 +23,12 @@ type KeyLock = (KeySpace, Key, u64, LockMode);
 
 #[derive(Debug, Default)]
 pub(super) struct Granted {
-    keys: BTreeSet<KeyLock>,
+    /// Each lock with the number of the statement that has taken it.
+    keys: BTreeMap<KeyLock, u64>,
     ranges: BTreeMap<(KeySpace, u64), Ranges>,
     holders: BTreeMap<u64, Holder>,
-    /// The tables in which a session has locks that are not kept.
-    incomplete: BTreeSet<(TableId, u64)>,
+    /// The tables in which a session has locks that are not kept, each with the number of the first such statement.
+    incomplete: BTreeMap<(TableId, u64), u64>,
 }
 
 /// The ranges that one session holds in one index.
@@ -34,6 +37,8 @@ struct Ranges {
     gaps: RangeSet,
     shared: RangeSet,
     exclusive: RangeSet,
+    /// The shared and the exclusive runs of the statements that have ended.
+    answered: [RangeSet; 2],
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +51,9 @@ struct Holder {
     /// The indexes in which it has ranges, and the number of those ranges.
     spaces: Vec<KeySpace>,
     ranges: usize,
+    /// The number of its current statement, and the runs that this has locked.
+    number: u64,
+    new_runs: Vec<(KeySpace, KeyRange, LockMode)>,
 }
 
 #[derive(Debug)]
@@ -78,16 +86,24 @@ impl Ranges {
 impl Granted {
     fn at(&self, space: KeySpace, key: &Key) -> impl Iterator<Item = &KeyLock> {
         // Each row of a load is above all locks.
-        let from = match self.keys.last() {
-            Some(last) if (last.0, &last.1) >= (space, key) => {
+        let from = match self.keys.last_key_value() {
+            Some((last, _)) if (last.0, &last.1) >= (space, key) => {
                 self.keys.range((space, key.clone(), 0, LockMode::Shared)..)
             }
             _ => Default::default(),
         };
-        from.take_while(move |lock| (lock.0, &lock.1) == (space, key))
+        from.map(|(lock, _)| lock).take_while(move |lock| (lock.0, &lock.1) == (space, key))
     }
 
     fn within(&self, space: KeySpace, keys: &KeyRange) -> impl DoubleEndedIterator<Item = &KeyLock> {
+        self.numbered_within(space, keys).map(|(lock, _)| lock)
+    }
+
+    fn numbered_within(
+        &self,
+        space: KeySpace,
+        keys: &KeyRange,
+    ) -> impl DoubleEndedIterator<Item = (&KeyLock, &u64)> {
         let first = |space, key: &[u8]| (space, Key::from(key), 0, LockMode::Shared);
         let next_space = (space.0, Some(space.1.map_or(0, |index| index + 1)));
         let from = first(space, &keys.from);
@@ -115,12 +131,26 @@ impl Granted {
     }
 
     pub fn has(&self, me: u64, space: KeySpace, key: &Key, mode: LockMode) -> bool {
-        self.keys.contains(&(space, key.clone(), me, mode))
+        self.keys.contains_key(&(space, key.clone(), me, mode))
     }
 
-    /// Returns whether a session other than `me` is inserting one of these keys.
-    pub fn is_entering(&self, me: u64, space: KeySpace, keys: &KeyRange) -> bool {
-        self.within(space, keys).any(|(_, _, session, mode)| *session != me && *mode == LockMode::Insert)
+    /// The sessions whose locks would hold up a search of another node. Each comes with whether the statement of that lock
+    /// has ended, and may come several times.
+    pub fn among(&self, Searched { space, mode, keys }: &Searched) -> impl Iterator<Item = (u64, bool)> {
+        let has_ended = |session: u64, statement: &u64| (session, *statement < self.holders[&session].number);
+        let locks = self.numbered_within(*space, keys).filter(|(lock, _)| !lock.3.allows(*mode));
+        let unknown = self.incomplete.range((space.0, 0)..=(space.0, u64::MAX));
+
+        let runs = self.ranges_in(*space).filter_map(move |(session, it)| {
+            let is_in_the_way = |[shared, exclusive]: [&RangeSet; 2]| {
+                let runs = [(LockMode::Shared, shared), (LockMode::Exclusive, exclusive)];
+                runs.iter().any(|(held, run)| !held.allows(*mode) && run.first_in(keys, false).is_some())
+            };
+            is_in_the_way([&it.shared, &it.exclusive])
+                .then(|| (session, is_in_the_way(it.answered.each_ref())))
+        });
+        let locks = locks.map(move |(lock, statement)| has_ended(lock.2, statement));
+        locks.chain(unknown.map(move |((_, session), statement)| has_ended(*session, statement))).chain(runs)
     }
 
     /// Returns whether a session other than `me` has locked a gap in a secondary index of the table.
@@ -176,7 +206,7 @@ impl Granted {
         let count = holder.keys.len() + holder.inserts.len() + holder.ranges;
         let is_full = count >= rare::size("locks of a node", LOCKS_MAX) || rare::forced(Site::RowLockNotKept);
         if is_full {
-            self.incomplete.insert((table, me));
+            self.incomplete.entry((table, me)).or_insert(holder.number);
         }
         !is_full
     }
@@ -185,8 +215,9 @@ impl Granted {
         let is_in_run = |own: &Ranges| mode != LockMode::Insert && own.exclusive.contains(&key);
         let is_kept = mode.is_of_table()
             || !self.ranges.get(&(space, me)).is_some_and(is_in_run) && self.has_room(me, space.0);
-        if is_kept && self.keys.insert((space, key.clone(), me, mode)) {
+        if is_kept && let Entry::Vacant(free) = self.keys.entry((space, key.clone(), me, mode)) {
             let holder = self.holders.entry(me).or_default();
+            free.insert(holder.number);
             match mode {
                 LockMode::Insert => holder.inserts.push(InsertLock { space, key, savepoint: 0 }),
                 _ => holder.keys.push((space, key, mode)),
@@ -209,6 +240,9 @@ impl Granted {
             LockMode::Shared => &mut ranges.shared,
             _ => &mut ranges.exclusive,
         };
+        if mode != LockMode::Gap {
+            holder.new_runs.push((space, keys.clone(), mode));
+        }
         holder.ranges -= set.len();
         set.insert(keys);
         holder.ranges += set.len();
@@ -251,12 +285,18 @@ impl Granted {
         let Some(holder) = self.holders.get_mut(&me) else { return };
         holder.inserts[holder.statement..].iter_mut().for_each(|it| it.savepoint = savepoint);
         holder.statement = holder.inserts.len();
+
+        holder.number += 1;
+        for (space, keys, mode) in holder.new_runs.drain(..) {
+            let ranges = self.ranges.get_mut(&(space, me)).expect("the run was added there");
+            ranges.answered[usize::from(mode != LockMode::Shared)].insert(keys);
+        }
     }
 
     /// Removes all locks of a session. Returns whether it may have had any.
     pub fn release(&mut self, me: u64) -> bool {
         let Some(holder) = self.holders.remove(&me) else { return false };
-        self.incomplete.retain(|(_, session)| *session != me);
+        self.incomplete.retain(|(_, session), _| *session != me);
         for (space, key, mode) in holder.keys {
             self.keys.remove(&(space, key, me, mode));
         }

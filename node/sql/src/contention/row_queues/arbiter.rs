@@ -2,7 +2,7 @@
 
 use super::{Answer, Letter, Standing};
 use plait_base::{Mono, Seqno, Slot};
-use plait_store::conflicts::{Conflict, LockMode};
+use plait_store::conflicts::LockMode;
 use plait_store::key::Key;
 use plait_store::zoo::{self, Bug};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,8 +49,7 @@ impl Line {
     fn blockers(&self, id: Id, mode: LockMode) -> impl Iterator<Item = Id> {
         let is_holder = self.holders.iter().any(|(holder, _)| *holder == id);
         let ahead = self.waiters.iter().take_while(move |(waiter, _)| !is_holder && *waiter != id);
-        let rivals =
-            self.holders.iter().chain(ahead).filter(move |(_, it)| it.conflict(mode) == Conflict::Everywhere);
+        let rivals = self.holders.iter().chain(ahead).filter(move |(_, it)| !it.allows(mode));
         rivals.map(|(other, _)| *other).filter(move |other| *other != id)
     }
 }

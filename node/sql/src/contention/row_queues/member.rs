@@ -237,6 +237,10 @@ impl Member {
             .is_some_and(|claim| matches!(claim.state, State::Asking { .. } | State::Granted(_)))
     }
 
+    pub(in crate::contention) fn holds_rows(&self, session: u64) -> bool {
+        self.txns.get(&session).is_some_and(|claim| !claim.held.is_empty())
+    }
+
     /// True, once, if the session's request was refused.
     pub(crate) fn take_deadlock(&mut self, session: u64) -> bool {
         let claim = self.txns.get_mut(&session).filter(|claim| matches!(claim.state, State::Refused));

@@ -1,0 +1,186 @@
+//! The end of a statement that has searched keys with locks: it answers only after its inquiry (`inquiries`).
+//!
+//! The statement stays as it is while the first answers are under way, because they are usually clear. It is undone, and runs
+//! again, if it must wait or if another node has committed among its keys meanwhile.
+//! Invariant: a statement that answers has seen, or waited for, each write that was open among its keys when it was sent.
+//! Otherwise certification lets at most one of the two commit.
+
+use super::inquiries::{Question, Stage};
+use super::retry::not_waiting;
+use crate::local::Local;
+use crate::session::work::{WaitsFor, Working, order};
+use crate::session::{Context, Flow, Job, Phase, Progress, Session};
+use plait_base::rare::{self, Site};
+use plait_base::{Mono, Wall};
+use plait_store::txn::Searched;
+use plait_store::zoo::{self, Bug};
+use plait_store::{Error, LockMode, Store, Verdict};
+use std::time::Duration;
+
+/// A statement asks again after each wait, until it has asked so often or has spent so many units of work.
+const QUESTIONS_MAX: usize = 8;
+const SPENT_MAX: u64 = 20_000;
+/// The first answers may take so long even if the statement waits for no lock.
+const ANSWERS_WAIT: Duration = Duration::from_secs(5);
+
+pub(super) const OTHER_NODE: &str = "another transaction of the cluster, for a row,";
+
+/// The questions of a statement, over all its attempts.
+#[derive(Default)]
+pub(crate) struct Asked {
+    count: usize,
+    first_at: Option<Wall>,
+}
+
+/// The outcome of a statement that has run, while it waits for the other nodes.
+pub(crate) struct Unanswered {
+    outcome: Result<(), Error>,
+    since: Mono,
+}
+
+/// Returns whether an earlier question was about these keys. A row that has entered one of its ranges since is newer than
+/// the statement.
+fn was_asked(earlier: &[Searched], searched: &Searched) -> bool {
+    let is_range_of_table = |it: &Searched| it.mode == LockMode::Gap && it.space.0 == searched.space.0;
+    earlier.iter().any(|it| it.covers(searched) || searched.mode != LockMode::Gap && is_range_of_table(it))
+}
+
+impl Session {
+    /// Called when a statement has run to its end, or to an error that its rows may have caused.
+    pub(crate) fn ask_others(
+        &mut self,
+        job: &mut Job,
+        mut working: Box<Working>,
+        outcome: Result<(), Error>,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        let earlier =
+            local.queues.end_inquiry(ctx.connection).filter(|it| it.has_ended() && it.silent.is_empty());
+        let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
+        let may_ask = local.queues.inquiries.has_others() && !ctx.galera && !working.is_told;
+        let searches = if may_ask { txn.take_searches() } else { Vec::new() };
+
+        // The writes of an undone statement were hidden from others, so it must look again for theirs.
+        let earlier =
+            earlier.filter(|_| !txn.has_statement_written()).map_or(Vec::new(), |it| it.question.searches);
+        if searches.iter().all(|it| was_asked(&earlier, it)) {
+            return self.conclude(job, working, outcome, store, ctx);
+        }
+
+        let Asked { count, first_at } = &mut working.asked;
+        let is_exhausted =
+            *count >= rare::size("questions", QUESTIONS_MAX) || *count > 0 && working.spent > SPENT_MAX;
+        if is_exhausted || !store.acts_as_one_server() {
+            rare::mark(Site::SearchCertified);
+            txn.certify_searches(&searches);
+            txn.may_lack_waits |= is_exhausted;
+            return self.conclude(job, working, outcome, store, ctx);
+        }
+
+        *count += 1;
+        let is_awaited = self.vars.locks.has_tables();
+        let question = Question {
+            since: *first_at.get_or_insert(ctx.now.wall),
+            is_awaited,
+            searches,
+            ..Question::default()
+        };
+        local.queues.inquiries.ask(ctx.now.mono, ctx.connection, question);
+        self.waited_for_answers(job, working, Unanswered { outcome, since: ctx.now.mono }, store, local, ctx)
+    }
+
+    pub(crate) fn waited_for_answers(
+        &mut self,
+        job: &mut Job,
+        mut working: Box<Working>,
+        unanswered: Unanswered,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        let inquiry = local.queues.inquiries.of(ctx.connection).expect("the statement has asked");
+        let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
+        let due = unanswered.since + ANSWERS_WAIT;
+
+        let error = match inquiry.stage {
+            Stage::Asking if inquiry.has_ended() => {
+                if inquiry.silent.is_empty() || zoo::on(Bug::SilentNodeNotFenced) {
+                    return self.answered(job, working, unanswered, store, local, ctx);
+                }
+                rare::mark(Site::NodeFenced);
+                let op = txn.fence(store, &inquiry.question.searches, &inquiry.silent).encode();
+                return order(job, working, WaitsFor::Fence(unanswered), op);
+            }
+            Stage::Asking if ctx.now.mono < due => {
+                working.waits_for = WaitsFor::Answers(unanswered);
+                job.phase = Phase::Work(working);
+                return Flow::Return(Progress::Wait(due));
+            }
+            Stage::Asking => Error::TimedOut {
+                what: "the commits of the other nodes",
+                waited_ms: ANSWERS_WAIT.as_millis() as u64,
+            },
+            _ if working.work.is_nowait() => not_waiting(),
+            _ => {
+                rare::mark(Site::OtherNodeAwaited);
+                return self.wait_for_row_lock(job, working, ctx);
+            }
+        };
+
+        // The commit must not certify a lock that the statement did not get.
+        txn.forget();
+        self.failed(job, working, error, store)
+    }
+
+    pub(crate) fn waited_for_fence(
+        &mut self,
+        job: &mut Job,
+        working: Box<Working>,
+        unanswered: Unanswered,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        let error = match job.verdict.take().expect("it was waited for") {
+            Ok(Verdict::Done { .. }) => return self.answered(job, working, unanswered, store, local, ctx),
+            Ok(Verdict::Refused(error)) | Err(error) => error,
+        };
+        job.rest_on(store.applied());
+        local.queues.end_inquiry(ctx.connection);
+
+        let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
+        let error = txn.named(error);
+        self.failed(job, working, error, store)
+    }
+
+    /// No other node has an open write in the way any more, and this one has applied those that have committed.
+    fn answered(
+        &mut self,
+        job: &mut Job,
+        working: Box<Working>,
+        Unanswered { outcome, .. }: Unanswered,
+        store: &Store,
+        local: &mut Local,
+        ctx: &Context<'_>,
+    ) -> Flow {
+        let searches =
+            &local.queues.inquiries.of(ctx.connection).expect("the statement has asked").question.searches;
+        let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
+
+        if txn.has_seen_all(store, searches, |seqno| local.is_own(seqno))
+            || zoo::on(Bug::CommitDuringQuestionMissed)
+        {
+            local.queues.set_inquiry_stage(ctx.connection, Stage::Passed);
+            return self.conclude(job, working, outcome, store, ctx);
+        }
+
+        rare::mark(Site::SearchOvertaken);
+        if let (None, Some(txn)) = (&working.own, &mut self.txn) {
+            txn.forget();
+        }
+        local.queues.set_inquiry_stage(ctx.connection, Stage::Waiting);
+        self.again(job, working, WaitsFor::Nothing)
+    }
+}
