@@ -18,7 +18,7 @@ use crate::risks::watch::Text;
 use crate::session::action::Action;
 use crate::session::settings::plain;
 use crate::session::vars::Vars;
-use crate::session::{Context, failed_after, hangs_up};
+use crate::session::{Context, hangs_up};
 use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
 use crate::statement::run::row_count;
@@ -45,7 +45,7 @@ pub(crate) struct Script {
     /// The action that drops a new table if the current action fails to fill it.
     undo: Option<Box<Action>>,
     /// True while the lock of a new table is released.
-    is_unlocking: bool,
+    pub is_unlocking: bool,
     /// The procedure that the current statement has called, and whether one of its statements is running.
     call: Option<(Box<Interpreter>, bool)>,
 }
@@ -185,20 +185,9 @@ impl Script {
 
     /// Called when an action has failed. `Ok` means that the script goes on: to drop a table that it could not fill,
     /// or with a procedure's handler, unless the error `ends_call`.
-    pub fn recover(&mut self, mut error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
+    pub fn recover(&mut self, error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
         let mut rest = std::mem::take(&mut self.actions);
-        (self.quiet, self.sets_row_count) = (false, false);
-        if std::mem::take(&mut self.is_unlocking) {
-            vars.locks.forget_tables();
-            match rest.pop_back() {
-                Some(Action::Script(Control::Fail(first))) if !hangs_up(&error) => error = first,
-                _ if error.retry() => {
-                    error = failed_after("the new table is committed", &error, "do not repeat it")
-                }
-                _ => {}
-            }
-        }
-
+        (self.quiet, self.sets_row_count, self.is_unlocking) = (false, false, false);
         rest.retain(|action| matches!(action, Action::Script(Control::Unlock(_))));
         if let Some(undo) = self.undo.take() {
             rest.push_front(Action::Script(Control::Quietly(undo)));

@@ -43,7 +43,7 @@ use crate::session::action::{Action, Drops, Work};
 use crate::session::steps::Steps;
 use crate::session::vars::Vars;
 use job::Plan;
-pub(crate) use job::{Job, Phase, failed_after};
+pub(crate) use job::{Job, Phase};
 use plait_base::{BootEpoch, Bytes, ClusterId, Mono, Now, ProposalId, Seqno, Slot};
 use plait_store::txn::Access;
 use plait_store::zoo::{self, Bug};
@@ -377,6 +377,10 @@ impl Session {
                         self.job = Some(job);
                     }
                     return progress;
+                }
+                // The statement's work is done, so it must not fail any more. The node releases a lock that no session has.
+                Flow::Fail(_) if matches!(&job.plan, Plan::Sql(script) if script.is_unlocking) => {
+                    self.vars.locks.forget_tables()
                 }
                 Flow::Fail(error) => {
                     if !zoo::on(Bug::RefusedKeepsResult) {

@@ -1,7 +1,7 @@
-//! The first rule of the law of locks, with MariaDB as the judge of what conflicts.
+//! The second rule of the law of locks, with MariaDB as the judge of what conflicts.
 //!
 //! Two statements conflict if the second must wait for the first on MariaDB. On Plait the second must then wait too, or at most
-//! one of the two transactions may commit, unless one of the manual's four exceptions between nodes applies.
+//! one of the two transactions may commit, unless one of the manual's two exceptions between nodes applies.
 
 use crate::roundtrip::Maria;
 use plait_base::Draws;
@@ -85,7 +85,7 @@ struct Case {
 }
 
 impl Case {
-    /// The four exceptions, in the order of the manual.
+    /// The two exceptions, in the order of the manual.
     fn is_excepted(&self) -> bool {
         let [(first, first_keys, _), (second, second_keys, _)] = self.statements;
         let has = |kind| [first, second].contains(&kind);
@@ -96,12 +96,7 @@ impl Case {
         // MariaDB also waits for the gap of a primary key that it then does not insert.
         let is_beside = !first_keys.iter().any(|key| second_keys.contains(key))
             || has(Kind::Collides) && has(Kind::Scans);
-        let refers = has(Kind::RefersToId) || has(Kind::RefersToUnique);
-        let is_of_parent =
-            refers && (has(Kind::Updates) || has(Kind::Scans)) || has(Kind::RefersToId) && has(Kind::Rekeys);
-        let is_uncommitted =
-            self.level == "READ COMMITTED" && !has(Kind::Table) && (has(Kind::Inserts) || has(Kind::Scans));
-        !self.is_on_one_node && (is_beside || is_of_parent || is_idle(0) || is_idle(1) || is_uncommitted)
+        !self.is_on_one_node && (is_beside || is_idle(0) || is_idle(1))
     }
 }
 

@@ -1,4 +1,4 @@
-//! The first rule of the law of locks: if two transactions have held conflicting locks at the same time, at most one commits.
+//! The second rule of the law of locks: if two transactions have held conflicting locks at the same time, at most one commits.
 //!
 //! It knows only what clients have sent and were answered. A lock is held from its statement's answer until the last request of
 //! its transaction that has succeeded. An autocommit statement holds its locks at some moment of its request.

@@ -1,7 +1,7 @@
 //! The workload `lockers`: transactions take locks of all kinds on a few rows, and the law of locks is checked from their answers.
 //!
-//! It has no model of the rows, and does not look at the log. `invariant::law` has the law's first rule, and `history` the
-//! second. It also checks that no COMMIT is refused without a rival, that no waiter is forgotten, and that no child loses its parent.
+//! It has no model of the rows, and does not look at the log. `invariant::law` has the law's second rule, and `history` the
+//! third. It also checks that no COMMIT is refused without a rival, that no waiter is forgotten, and that no child loses its parent.
 
 mod action;
 mod draw;

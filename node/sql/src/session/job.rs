@@ -178,6 +178,9 @@ impl Job {
             (Phase::Work(working), _) => match working.waits_for {
                 WaitsFor::Ids(_) => Some("a block of ids"),
                 WaitsFor::Fence(_) => Some("the log to answer for a silent node"),
+                WaitsFor::Commit if matches!(&working.work, Work::Named(named) if named.is_of_new_table()) => {
+                    Some("the lock of the new table")
+                }
                 WaitsFor::Table => Some("the table of locks"),
                 _ => None,
             },
@@ -263,7 +266,7 @@ impl Job {
 }
 
 /// The error for a statement that has had an `effect` before it was refused.
-pub(crate) fn failed_after(effect: &str, error: &Error, advice: &str) -> Error {
+fn failed_after(effect: &str, error: &Error, advice: &str) -> Error {
     // As in MySQL, a time-out concerns only its statement.
     let code = if error.code().0 == 1205 { 1205 } else { 1105 };
     let text = error.to_string();

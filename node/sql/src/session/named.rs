@@ -241,6 +241,10 @@ impl Named {
         Named { ask, statement: None, deadline: None, found: Found::Nothing }
     }
 
+    pub fn is_of_new_table(&self) -> bool {
+        matches!(self.ask, Ask::NewTable { .. })
+    }
+
     /// True for `GET_LOCK`.
     pub fn is_get(&self) -> bool {
         matches!(self.ask, Ask::Get { .. })

@@ -53,7 +53,7 @@ const SHARED: &[&str] = &[
     "SELECT seats FROM event WHERE id = 1 LOCK IN SHARE MODE",
     "SELECT seats FROM sorted WHERE hall = 1 FOR SHARE",
     "INSERT INTO note VALUES ('$', (SELECT seats FROM event WHERE id = 1))",
-    "SELECT copied('$')",
+    "DO copied('$')",
     "SET @n = (SELECT seats FROM event WHERE id = 1)",
     "UPDATE note JOIN event ON event.id = 1 SET n = seats WHERE buyer = '$$'",
     "INSERT IGNORE INTO event VALUES (1, 1, 1, 1)",
@@ -209,11 +209,13 @@ fn many_locks_leave_few_marks_and_a_purge_frees_them() {
     let rows: Vec<String> = (0..20_000).map(|id| format!("({id}, {id}, {}, 1)", id % 2)).collect();
     answer(&mut stage, &format!("s> INSERT INTO event VALUES {}", rows.join(", ")));
 
-    let lock_one =
-        "BEGIN; SELECT 1 FROM event WHERE id = 12345 FOR UPDATE; INSERT INTO booking VALUES ('x', 0)";
-    assert_eq!(answer(&mut stage, &format!("x> {lock_one}")), "ok 1\n");
-    let lock_half = "a> INSERT INTO note SELECT 'a', SUM(seats) FROM event FORCE INDEX (hall) WHERE hall = 1";
+    let lock_half =
+        "a> BEGIN; INSERT INTO note SELECT 'a', SUM(seats) FROM event FORCE INDEX (hall) WHERE hall = 1";
     assert_eq!(answer(&mut stage, lock_half), "ok 1\n");
+    let lock_one =
+        "x> BEGIN; SELECT 1 FROM event WHERE id = 12345 FOR UPDATE; INSERT INTO booking VALUES ('x', 0)";
+    assert_eq!(answer(&mut stage, lock_one), "ok 1\n");
+    assert_eq!(answer(&mut stage, "a> COMMIT"), "ok 0\n");
     assert_eq!(answer(&mut stage, "x> COMMIT"), "conflict\n");
     assert!((1_000..4_100).contains(&stage.cluster.nodes[0].store.tombstones()));
 

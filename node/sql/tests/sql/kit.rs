@@ -71,8 +71,14 @@ impl Node {
 
     /// Applies and publishes one operation.
     pub fn apply(&mut self, n: u64, op: &Bytes) -> Verdict {
+        self.apply_from(proposal(n).slot, n, op)
+    }
+
+    fn apply_from(&mut self, slot: Slot, n: u64, op: &Bytes) -> Verdict {
         let verdict = loop {
-            if let Some(verdict) = self.store.apply(Seqno(n), proposal(n), op, &mut { self.slice }) {
+            if let Some(verdict) =
+                self.store.apply(Seqno(n), ProposalId { slot, ..proposal(n) }, op, &mut { self.slice })
+            {
                 break verdict;
             }
         };
@@ -133,9 +139,13 @@ impl Cluster {
 
     /// Gives an operation the next position and applies it on all nodes. All nodes must reach the same verdict.
     pub fn order(&mut self, op: Bytes) -> Verdict {
+        self.order_from(proposal(self.log.len() as u64 + 1).slot, op)
+    }
+
+    pub fn order_from(&mut self, origin: Slot, op: Bytes) -> Verdict {
         self.log.push(op.clone());
         let n = self.log.len() as u64;
-        let verdicts: Vec<_> = self.nodes.iter_mut().map(|node| node.apply(n, &op)).collect();
+        let verdicts: Vec<_> = self.nodes.iter_mut().map(|node| node.apply_from(origin, n, &op)).collect();
         assert!(verdicts.windows(2).all(|pair| pair[0] == pair[1]), "nodes rule alike: {verdicts:?}");
         self.agree();
         verdicts.into_iter().next().expect("there are three")

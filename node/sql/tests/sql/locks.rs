@@ -114,7 +114,7 @@ impl Stage {
                     self.waiting.insert(name, until);
                     break None;
                 }
-                Progress::Order(op) => session.resume(Ok(self.cluster.order(op))),
+                Progress::Order(op) => session.resume(Ok(self.cluster.order_from(session.slot(), op))),
                 Progress::Reply { reply, .. } => break Some(shown(reply)),
             }
         }

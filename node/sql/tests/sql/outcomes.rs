@@ -85,7 +85,11 @@ fn a_statement_whose_operation_is_refused_gets_only_the_error() {
         let (reply, operations) = refusing(before, write, usize::MAX);
         assert!(reply.is_ok() && !operations.is_empty(), "{write}: {reply:?}");
 
-        for refused in 0..operations.len() {
+        // The last operation only releases the lock of the new table, and the node can do that later.
+        let needed = operations.len() - usize::from(write.starts_with("CREATE TABLE copy"));
+        assert!(refusing(before, write, needed).0.is_ok(), "{write}");
+
+        for refused in 0..needed {
             let (reply, _) = refusing(before, write, refused);
             assert!(
                 matches!(reply, Err(Error::Sql { code: 1114, .. })),
@@ -130,7 +134,9 @@ fn no_error_after_an_implicit_commit_asks_to_repeat_the_transaction() {
     ];
     for (error, code) in errors {
         // A lock is tried again after each conflict.
-        let can_fail = |text: &&&str| error.code().0 != 1213 || !text.contains("LOCK");
+        let locks =
+            |text: &str| text.contains("LOCK") || text.contains("CREATE TABLE") && text.contains("SELECT");
+        let can_fail = |text: &&&str| error.code().0 != 1213 || !locks(text);
         for text in AFTER_COMMIT.iter().filter(can_fail) {
             let from = |first, text: &str| {
                 failing(OPEN_TRANSACTION, text, |number| (number >= first).then(|| error.clone()))

@@ -342,9 +342,10 @@ fn a_table_that_changes_under_a_transaction_ends_it() {
         .expect("it is there");
     cluster.ask(&mut b, Request::CreateTable(pairs("t").into())).reply.expect("the name is free");
     assert_eq!(cluster.commit(&mut a), Err(Error::SchemaChanged { table: "t".into() }));
-    // The snapshot is older than the table, so the transaction must begin again.
+    // The snapshot is older than the table and can't move, so the transaction must begin again.
     cluster.begin(&mut a, Isolation::RepeatableRead);
     cluster.run(&mut a, vec![get("t", 1)]).expect("it may read");
+    cluster.run(&mut b, vec![insert("t", 1, 0)]).expect("the key is free");
     cluster.ask(&mut b, Request::CreateTable(pairs("u").into())).reply.expect("the name is free");
     assert_eq!(cluster.run(&mut a, vec![get("u", 1)]), Err(Error::SchemaChanged { table: "u".into() }));
     assert_eq!(cluster.run(&mut b, vec![get("w", 1)]), Err(Error::NoTable { table: "w".into() }));

@@ -164,7 +164,7 @@ impl Transaction {
     pub fn with(&self, executed: Executed) -> Transaction {
         let mut longer = self.clone();
         longer.oldest.get_or_insert(executed.oldest);
-        // The second rule of the law of locks. No row is read for a key that can't be NULL.
+        // The third rule of the law of locks. No row is read for a key that can't be NULL.
         let reads_rows = !matches!(executed.statement.filter, Filter::IsNull(_));
         if self.plain_reads == 1 && reads_rows && self.is_plain_read(&executed.statement) {
             longer.first_read = executed.oldest;
