@@ -45,6 +45,7 @@ impl Sent {
                     "This is about the content of a file, which travels beside the log."
                 }
                 Ok(Content::RowQueues(_)) => "This is about the queue for a row that is read FOR UPDATE.",
+                Ok(Content::Inquiry(_)) => "This asks for open writes among searched keys, or answers that.",
                 Ok(Content::Lag(_, Some(report))) if report.is_crowded => {
                     "A disk is crowded. Let all writers wait for a checkpoint."
                 }
