@@ -60,7 +60,14 @@ impl Session {
             local.queues.end_inquiry(ctx.connection).filter(|it| it.has_ended() && it.silent.is_empty());
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
         let may_ask = local.queues.inquiries.has_others() && !ctx.galera && !working.is_told;
-        let searches = if may_ask { txn.take_searches() } else { Vec::new() };
+        let mut searches = if may_ask { txn.take_searches() } else { Vec::new() };
+        // The open writes in a table that the session has locked can't commit any more.
+        let has_locked = |table: &str| {
+            store.table_locks_against(table, LockMode::TableWrite).any(|lock| self.vars.locks.has(&lock.name))
+        };
+        if self.vars.locks.has_tables() {
+            searches.retain(|it| !store.name_of(it.space.0).is_some_and(has_locked));
+        }
 
         // The writes of an undone statement were hidden from others, so it must look again for theirs.
         let earlier =

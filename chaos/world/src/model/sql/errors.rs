@@ -33,7 +33,7 @@ fn last_of(error: &Error) -> &Error {
 /// Returns whether a command may need an operation in the log.
 pub(super) fn may_propose(session: &SessionState, command: &Command) -> bool {
     match command {
-        Command::Run(..) if session.open.is_some() => false,
+        // In an open transaction, a search may have to fence a silent node.
         Command::Run(..) => !locked_tables(session, command).is_empty(),
         Command::GetLock(_) | Command::ReleaseLock(_) => true,
         _ => session.is_committed_by(command),
@@ -165,7 +165,7 @@ impl SqlModel {
             Error::Sql { code: NOT_WAITING, .. }
                 if matches!(pending.command, Command::Run(_, Via::NoWait)) =>
             {
-                has_local_holder() || causes.has_waited(GRANT_MS) && (has_holder() || causes.outage)
+                has_holder() || causes.has_waited(GRANT_MS) && causes.outage
             }
             Error::Sql { code: INTERRUPTED, .. } => session.is_killed || causes.low_memory,
             // The model's writes are small, so they must have waited.

@@ -16,7 +16,7 @@ use std::time::Duration;
 /// A wait for an older inquiry counts as a deadlock after this time. Waits in the queues and for tables are often long
 /// without one.
 const INQUIRY_STUCK: Duration = Duration::from_millis(50);
-const QUEUE_STUCK: Duration = Duration::from_secs(1);
+const QUEUE_STUCK: Duration = Duration::from_millis(140);
 
 /// The questions of other nodes whose answer is not clear yet, by their nodes and numbers.
 #[derive(Debug, Default)]
