@@ -95,7 +95,9 @@ class Client:
             definitions += rendering.definitions
             prelude += rendering.prelude
             savepoint = ["SAVEPOINT s"] if work.is_undone else []
-            steps.append(Step((*savepoint, *rendering.statements), is_autocommit, rendering.has_count))
+            locks = not isinstance(work.conflict, Read) or bool(work.conflict.lock)
+            locks_alone = locks and self.mode is Mode.AUTOCOMMIT
+            steps.append(Step((*savepoint, *rendering.statements), is_autocommit, rendering.has_count, locks_alone))
             if work.is_undone:
                 steps.append(Step(("ROLLBACK TO SAVEPOINT s",), commits=False))
 

@@ -109,11 +109,26 @@ def choices(players: list[Player]) -> list[int]:
     return ready or [at for at, player in enumerate(players) if player.pending]
 
 
+def with_late_commits(session: Session) -> Session:
+    """An autocommit statement holds its locks for a moment, in which SKIP LOCKED can pass its rows. This makes a step of that."""
+    steps: list[Step] = []
+    for step in session.steps:
+        if step.locks_alone:
+            steps.append(replace(step, statements=("BEGIN", *step.statements), commits=False))
+            steps.append(Step(("COMMIT",), commits=True, is_compared=False))
+        else:
+            steps.append(step)
+    return replace(session, steps=tuple(steps))
+
+
 def cuts(session: Session, others_see_locks: bool) -> list[Session]:
     """The session, and each way in which a refusal can cut it short.
 
     A transaction that is rolled back leaves no trace, so it is left out. But SKIP LOCKED and NOWAIT can see its locks.
     """
+    if others_see_locks:
+        session = with_late_commits(session)
+
     versions = [session, replace(session, steps=())]
     for length, step in enumerate(session.steps[:-1], 1):
         if step.commits or others_see_locks:

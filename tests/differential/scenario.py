@@ -39,6 +39,10 @@ class Step:
     commits: bool
     # True if the number of affected rows is compared. MySQL and MariaDB have different counts for CALL and for definitions.
     has_count: bool = False
+    # True if it takes locks in a transaction of its own.
+    locks_alone: bool = False
+    # False for a step that the scenario does not have.
+    is_compared: bool = True
 
     def text(self) -> str:
         return "; ".join(self.statements)
@@ -56,7 +60,7 @@ class Session:
         answered = list(zip(self.steps, answers, strict=False))
         while answered and not answered[-1][0].commits:
             answered.pop()
-        return [answer.text(step.has_count) for step, answer in answered]
+        return [answer.text(step.has_count) for step, answer in answered if step.is_compared]
 
 
 @dataclass(frozen=True)
