@@ -201,6 +201,7 @@ impl Bug {
     }
 
     /// Returns a profile whose plans can expose this bug. For most bugs, this is the requested profile, `asked`.
+    // It is long because it is one table.
     pub fn profile(self, asked: &str) -> &str {
         match self {
             Bug::Order(order::Bug::SegmentNotReadBack) | Bug::Cache(cache::Bug::ChangedKeysMissed) => {

@@ -590,6 +590,7 @@ pub(crate) fn local(config: &Config) -> Local {
     if !config.single {
         // A write waits for a silent node as long as that has its lease, and so does a search.
         local.queues.inquiries = Inquiries::new(config.slot, config.limits.lease);
+        local.queues.inquiries.is_off = !config.limits.row_queues;
     }
     if config.limits.row_queues {
         local.queues.cluster = Member::new(crate::row_queues::patience(config));

@@ -401,13 +401,13 @@ impl<'a, 'e> Binder<'a, 'e> {
         let mut table = self.env.table(&name)?;
         if table.temporary && self.view.is_some() {
             // A view means the same in every session, so nothing hides its tables.
-            table = Table { info: self.env.txn.table(self.env.store, &name)?, temporary: false };
+            table = Table::new(self.env.txn.table(self.env.store, &name)?, false);
             self.needs.once = true;
         }
         if self.needs.tables.iter().all(|(known, _)| *known != name) {
             self.needs.tables.push((name, table.clone()));
         }
-        Ok(table)
+        Ok(Table { is_in_view: self.view.is_some(), ..table })
     }
 }
 

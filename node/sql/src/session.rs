@@ -136,6 +136,8 @@ pub struct Session {
     /// The open transaction.
     pub(crate) txn: Option<Txn>,
     txn_start: TransactionStart,
+    /// The number of its last savepoint from before its first use of a table; 0 if it has none.
+    early_savepoint: u64,
     /// True if a transaction has ended, and its locks are not released yet. The next one may be open already.
     pub(crate) has_ended: bool,
     /// The error of a transaction that [`Session::abort`] has ended, until the client gets it.
@@ -162,6 +164,7 @@ impl Session {
             slot,
             txn: None,
             txn_start: TransactionStart::Settled,
+            early_savepoint: 0,
             has_ended: false,
             aborted: None,
             accesses: Vec::new(),
@@ -389,7 +392,7 @@ impl Session {
                     (job.lease_missed, job.phase) = (None, Phase::Next);
                     // A handler is written for InnoDB's errors, and would go on as if the transaction were still open.
                     let is_rolled_back = was_open && self.txn.is_none() && !self.has_ended;
-                    let is_innodbs = error == Error::Deadlock
+                    let is_innodbs = error == Error::Deadlock && local.queues.is_sure_victim(ctx.connection)
                         || !is_rolled_back && (!error.retry() || error.code().0 == 1205);
                     self.end_starving(&mut job);
                     self.settle_transaction(Some(&error));
@@ -455,39 +458,8 @@ impl Session {
                 }
                 Err(error) => Flow::Fail(self.vars.locks.lost(store).unwrap_or(error)),
             },
-            Phase::Alter { alter, tries_left } => match job.ruled(store) {
-                Ok(_) => {
-                    watch::defined(&alter.0, &mut self.vars);
-                    job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
-                    Flow::Continue
-                }
-                Err(error) if error.is_of_locks() => job.after_lock(Action::Alter(alter), &error),
-                Err(error) if tries_left > 0 && definitions::is_outdated(&alter, &error) => {
-                    self.alter(job, store, ctx, alter, tries_left - 1)
-                }
-                Err(Error::SchemaChanged { table }) => Flow::Fail(Error::SchemaChanged {
-                    table: alter.table().map_or(table, |it| it.name.clone()),
-                }),
-                Err(error) => Flow::Fail(error),
-            },
-            Phase::Drop(mut drops) => {
-                let verdict = job.ruled(store);
-                if let Some(error) = verdict.as_ref().err().filter(|error| error.is_of_locks()) {
-                    job.is_partly_done |= drops.has_dropped;
-                    return job.after_lock(Action::Drop(drops), error);
-                }
-
-                let name = drops.names.pop_front();
-                match verdict {
-                    Ok(_) => drops.has_dropped = true,
-                    Err(Error::NoTable { .. }) => drops.missing.extend(name),
-                    Err(error) => {
-                        job.is_partly_done |= drops.has_dropped;
-                        return Flow::Fail(error);
-                    }
-                }
-                self.drop_next(job, drops, store)
-            }
+            Phase::Alter { alter, tries_left } => self.altered(job, store, ctx, alter, tries_left),
+            Phase::Drop(drops) => self.dropped(job, drops, store),
         }
     }
 
@@ -629,7 +601,7 @@ impl Session {
                 job.phase = Phase::Create;
                 self.order_definition(&Op::Create(def), store)
             }
-            Action::Savepoint(what) => self.savepoint(job, what),
+            Action::Savepoint(what) => self.savepoint(job, what, ctx),
             Action::Alter(alter) => {
                 if self.txn.is_some() {
                     return self.commit(job, store, ctx, Some(Action::Alter(alter)));

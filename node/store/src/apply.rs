@@ -24,7 +24,7 @@ use crate::stored::{Body, Version};
 use crate::table::{Marks, Table, TableHead, TableId, TableInfo};
 use crate::verdict::Verdict;
 use crate::zoo::Bug;
-use crate::{catalogue, index, key, lock_marks, op, row, zoo};
+use crate::{catalogue, ids, index, key, lock_marks, op, row, zoo};
 use plait_base::rare::{self, Site};
 use plait_base::{Bytes, Digest, ProposalId, Seqno, Slot};
 use std::collections::BTreeSet;
@@ -559,7 +559,7 @@ impl Store {
         // If no id greater than `above` fits the column, use this slot's lower free ids.
         let first = fitting(marks.of(slot).max(above)).or_else(|| fitting(marks.of(slot)));
         let Some(first) = first else {
-            return Err(no_more_ids(table.info()));
+            return Err(ids::no_more_ids(table.info()));
         };
         let steps = i64::try_from(count.clamp(1, 1 << 40) - 1).expect("it is below 2^40");
         // Near the column's maximum value, the block may have fewer ids than requested.
@@ -665,16 +665,6 @@ fn extra(op: &Op) -> Vec<u8> {
         extra.extend(format!("{now:?}").into_bytes());
     }
     extra
-}
-
-/// MySQL's error for a table that has run out of ids.
-fn no_more_ids(info: &TableInfo) -> Error {
-    match info.def.auto_increment.map(|at| &info.def.columns[at].name) {
-        Some(column) => {
-            Error::Cells { code: 167, why: format!("Out of range value for column '{column}' at row 1") }
-        }
-        None => Error::Misuse { why: format!("table {} has no more ids", info.name()) },
-    }
 }
 
 /// The row's auto-increment or hidden id, if any.

@@ -15,9 +15,10 @@
 mod counter;
 
 use crate::apply::id_above;
+use crate::error::Error;
 use crate::op::Op;
 use crate::store::Store;
-use crate::table::{Table, TableId};
+use crate::table::{Table, TableId, TableInfo};
 use crate::zoo::{self, Bug};
 use counter::Counter;
 use plait_base::{Bytes, Slot};
@@ -291,5 +292,15 @@ impl IdBlocks {
         let existing = store.tables.values().filter(|table| table.dropped.is_none());
         let owners: std::collections::BTreeSet<TableId> = existing.map(|table| table.info().ids_of).collect();
         self.tables.retain(|id, _| owners.contains(id));
+    }
+}
+
+/// MySQL's error for a table that has run out of ids.
+pub(crate) fn no_more_ids(info: &TableInfo) -> Error {
+    match info.def.auto_increment.map(|at| &info.def.columns[at].name) {
+        Some(column) => {
+            Error::Cells { code: 167, why: format!("Out of range value for column '{column}' at row 1") }
+        }
+        None => Error::Misuse { why: format!("table {} has no more ids", info.name()) },
     }
 }

@@ -43,11 +43,14 @@ struct Connection {
     asked: Option<u64>,
     waited_ns: u64,
     has_failed: bool,
+    /// True if a savepoint would come before its transaction's first statement, at a level where that counts.
+    is_unused: bool,
 }
 
 pub struct Lockers {
     generator: Generator,
     law: Law,
+    are_nodes_asked: bool,
     history: History,
     connections: BTreeMap<u64, Connection>,
     last_txn: i64,
@@ -113,6 +116,7 @@ impl Lockers {
         Lockers {
             generator: Generator::new(plan.seed),
             law,
+            are_nodes_asked: plan.limits.row_queues != Some(false),
             history: History::default(),
             connections: BTreeMap::new(),
             last_txn: 0,
@@ -157,6 +161,11 @@ impl Lockers {
     fn succeeded(&mut self, id: RequestId, step: &Step, results: &[StepResult]) -> Result<(), String> {
         let (connection, txn) = (id.connection, self.connections[&id.connection].txn);
         let result = results.get(usize::from(matches!(step, Step::Undone(_))));
+        if self.connections[&connection].is_unused && matches!(step, Step::Undone(_)) {
+            // The rollback to a savepoint from before the first statement has released all locks.
+            self.law.granted(connection, Grant::default());
+            return self.law.ended(connection, false);
+        }
         self.ran(id, step, result, None)?;
 
         match step {
@@ -261,6 +270,7 @@ impl Model for Lockers {
             own.earlier_reach = own.reach.len();
             own.reach.extend(action.reach(is_serializable));
             own.has_skipped |= is_serializable && matches!(action, Action::Lock(_, _, Form::SkipLocked));
+            own.has_skipped |= !self.are_nodes_asked && connection.level == "READ COMMITTED";
             own.may_be_firm |= action.may_be_firm();
         }
         if matches!(step, Step::Commit | Step::Alone(_)) {
@@ -277,7 +287,12 @@ impl Model for Lockers {
             Ok(reply) => self.succeeded(id, &step, &reply.results),
             Err(error) => self.failed(id, &step, &error),
         };
-        self.connections.get_mut(&id.connection).expect("it is open").asked = None;
+        let connection = self.connections.get_mut(&id.connection).expect("it is open");
+        let is_undone = matches!(step, Step::Undone(_)) && reply.clone().into_sql().is_ok();
+        connection.is_unused = connection.level != "SERIALIZABLE"
+            && (matches!(step, Step::Begin)
+                || connection.is_unused && (is_undone || matches!(step, Step::GetLock | Step::ReleaseLock)));
+        connection.asked = None;
         found.map_err(|why| format!("{}: {why}", step.sql(txn)))
     }
 

@@ -2,10 +2,10 @@
 
 use super::{LoadPlan, Plan};
 
-/// In half of the seeds the row queues are off, so that only the inquiries make a search wait.
+/// In a quarter of the seeds the waits between nodes are off, so that only certification keeps the guarantee.
 pub(super) fn searching(mut plan: Plan) -> Plan {
     plan.step_us = 15;
-    plan.limits.row_queues = Some(plan.seed.is_multiple_of(2));
+    plan.limits.row_queues = Some(!plan.seed.is_multiple_of(4));
 
     let audit = plan.loads.pop().expect("each plan has an audit");
     let meetings = LoadPlan {

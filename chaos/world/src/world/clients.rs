@@ -455,7 +455,9 @@ impl World {
         let next = match stage {
             Stage::Whole | Stage::Commit => {
                 if form == Form::Statements
-                    && (self.clients[c].draws.chance(700) || self.runs(c, "table-locks"))
+                    && (self.clients[c].draws.chance(700)
+                        || self.runs(c, "table-locks")
+                        || self.runs(c, "meetings"))
                 {
                     // The node itself must release everything that the session still holds.
                     self.leave_session(c);

@@ -345,7 +345,7 @@ impl Binder<'_, '_> {
         let args = [sought].into_iter().chain(values).collect();
         let temporary =
             self.needs.tables.iter().any(|(_, it)| it.temporary && std::sync::Arc::ptr_eq(&it.info, &info));
-        self.annex.searches.push(Search { table: Table { info, temporary }, index, boolean });
+        self.annex.searches.push(Search { table: Table::new(info, temporary), index, boolean });
         Ok(Expr::new(Op::Match(self.annex.searches.len() - 1), args, super::expr::sure(ColumnType::Double)))
     }
 }

@@ -73,9 +73,12 @@ impl Binder<'_, '_> {
         else {
             return Ok(None);
         };
-        // As InnoDB's metadata lock does, a transaction keeps its functions, but not its procedures.
-        if function {
-            env.txn.use_object(env.store, &crate::ddl::routine::object(env.vars, database, &name.name, true));
+        // As InnoDB's metadata lock does, a transaction keeps its functions, and the procedures that a function or trigger calls.
+        if function || env.vars.locals.caller.is_some() {
+            env.txn.use_object(
+                env.store,
+                &crate::ddl::routine::object(env.vars, database, &name.name, function),
+            );
         }
         (self.needs.once, self.needs.programs) = (true, true);
         self.demand(crate::users::rights::Privilege::EXECUTE, &routine.database, None)?;

@@ -43,6 +43,14 @@ pub struct Table {
     pub info: Arc<TableInfo>,
     /// True if it belongs to the session alone.
     pub temporary: bool,
+    /// True if the statement names it only through a view.
+    pub is_in_view: bool,
+}
+
+impl Table {
+    pub fn new(info: Arc<TableInfo>, temporary: bool) -> Table {
+        Table { info, temporary, is_in_view: false }
+    }
 }
 
 /// One SELECT. Its clauses apply in the order of the fields.

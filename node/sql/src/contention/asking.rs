@@ -5,7 +5,7 @@
 //! Invariant: a statement that answers has seen, or waited for, each write that was open among its keys when it was sent.
 //! Otherwise certification lets at most one of the two commit.
 
-use super::inquiries::{Question, Stage};
+use super::inquiries::{Inquiry, Question, Stage};
 use super::retry::not_waiting;
 use crate::local::Local;
 use crate::session::work::{WaitsFor, Working, order};
@@ -39,10 +39,11 @@ pub(crate) struct Unanswered {
 }
 
 /// Returns whether an earlier question was about these keys. A row that has entered one of its ranges since is newer than
-/// the statement.
-fn was_asked(earlier: &[Searched], searched: &Searched) -> bool {
+/// the statement, but one that it has found by its key may be anywhere.
+fn was_asked(earlier: &[Searched], searched: &Searched, has_found_rows: bool) -> bool {
+    let is_in_range = searched.mode != LockMode::Gap && !has_found_rows;
     let is_range_of_table = |it: &Searched| it.mode == LockMode::Gap && it.space.0 == searched.space.0;
-    earlier.iter().any(|it| it.covers(searched) || searched.mode != LockMode::Gap && is_range_of_table(it))
+    earlier.iter().any(|it| it.covers(searched) || is_in_range && is_range_of_table(it))
 }
 
 impl Session {
@@ -56,11 +57,11 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Flow {
-        let earlier =
-            local.queues.end_inquiry(ctx.connection).filter(|it| it.has_ended() && it.silent.is_empty());
+        let earlier = local.queues.end_inquiry(ctx.connection).filter(Inquiry::has_ended);
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
         let may_ask = local.queues.inquiries.has_others() && !ctx.galera && !working.is_told;
-        let mut searches = if may_ask { txn.take_searches() } else { Vec::new() };
+        let has_found_rows = txn.has_found_rows();
+        let mut searches = if may_ask { txn.take_searches(outcome.is_err()) } else { Vec::new() };
         // The open writes in a table that the session has locked can't commit any more.
         let has_locked = |table: &str| {
             store.table_locks_against(table, LockMode::TableWrite).any(|lock| self.vars.locks.has(&lock.name))
@@ -69,20 +70,40 @@ impl Session {
             searches.retain(|it| !store.name_of(it.space.0).is_some_and(has_locked));
         }
 
-        // The writes of an undone statement were hidden from others, so it must look again for theirs.
-        let earlier =
-            earlier.filter(|_| !txn.has_statement_written()).map_or(Vec::new(), |it| it.question.searches);
-        if searches.iter().all(|it| was_asked(&earlier, it)) {
+        if searches.is_empty() {
             return self.conclude(job, working, outcome, store, ctx);
+        }
+
+        // The writes of an undone statement were hidden from others, so it must look again for theirs.
+        let is_answered = |earlier: &Inquiry| {
+            !txn.has_statement_written()
+                && searches.iter().all(|it| was_asked(&earlier.question.searches, it, has_found_rows))
+        };
+        let since = ctx.now.mono;
+        match earlier.filter(is_answered) {
+            Some(earlier) if earlier.silent.is_empty() => {
+                return self.conclude(job, working, outcome, store, ctx);
+            }
+            Some(earlier) => {
+                local.queues.inquiries.resume(ctx.connection, earlier);
+                return self.waited_for_answers(
+                    job,
+                    working,
+                    Unanswered { outcome, since },
+                    store,
+                    local,
+                    ctx,
+                );
+            }
+            None => {}
         }
 
         let Asked { count, first_at } = &mut working.asked;
         let is_exhausted =
             *count >= rare::size("questions", QUESTIONS_MAX) || *count > 0 && working.spent > SPENT_MAX;
-        if is_exhausted || !store.acts_as_one_server() {
+        if is_exhausted || !store.acts_as_one_server() || local.queues.inquiries.is_off {
             rare::mark(Site::SearchCertified);
             txn.certify_searches(&searches);
-            txn.may_lack_waits |= is_exhausted;
             return self.conclude(job, working, outcome, store, ctx);
         }
 
@@ -95,7 +116,7 @@ impl Session {
             ..Question::default()
         };
         local.queues.inquiries.ask(ctx.now.mono, ctx.connection, question);
-        self.waited_for_answers(job, working, Unanswered { outcome, since: ctx.now.mono }, store, local, ctx)
+        self.waited_for_answers(job, working, Unanswered { outcome, since }, store, local, ctx)
     }
 
     pub(crate) fn waited_for_answers(
@@ -151,7 +172,10 @@ impl Session {
         ctx: &Context<'_>,
     ) -> Flow {
         let error = match job.verdict.take().expect("it was waited for") {
-            Ok(Verdict::Done { .. }) => return self.answered(job, working, unanswered, store, local, ctx),
+            Ok(Verdict::Done { .. }) => {
+                local.queues.inquiries.fenced(ctx.connection);
+                return self.answered(job, working, unanswered, store, local, ctx);
+            }
             Ok(Verdict::Refused(error)) | Err(error) => error,
         };
         job.rest_on(store.applied());

@@ -60,6 +60,7 @@ pub(crate) struct Inquiry {
     pub stage: Stage,
     /// The nodes whose answer is not clear yet, each with the time at which it was last heard.
     open: BTreeMap<Slot, Mono>,
+    /// The nodes that have not answered, until the log has fenced them.
     pub silent: Vec<Slot>,
     /// The newest position of a clear answer, until this node has applied it.
     position: Option<Seqno>,
@@ -70,6 +71,8 @@ pub(crate) struct Inquiry {
 #[derive(Debug, Default)]
 pub struct Inquiries {
     others: Vec<Slot>,
+    /// True if this node only answers. Certification then covers its searches.
+    pub is_off: bool,
     /// How long a node may take to answer.
     pub(in crate::contention) patience: Duration,
     by_session: BTreeMap<u64, Inquiry>,
@@ -120,6 +123,15 @@ impl Inquiries {
         let open = open.into_iter().map(|slot| (slot, now)).collect();
         let inquiry = Inquiry { question, stage: Stage::Asking, open, silent, position: None, sent: now };
         self.by_session.insert(session, inquiry);
+    }
+
+    /// Takes up an inquiry that has ended, for a statement that has run again and must still fence its silent nodes.
+    pub(in crate::contention) fn resume(&mut self, session: u64, inquiry: Inquiry) {
+        self.by_session.insert(session, Inquiry { stage: Stage::Asking, ..inquiry });
+    }
+
+    pub(in crate::contention) fn fenced(&mut self, session: u64) {
+        self.by_session.get_mut(&session).into_iter().for_each(|inquiry| inquiry.silent.clear());
     }
 
     /// Takes an answer, and returns its session if that has reached another stage. `applied` is this node's published position.

@@ -84,7 +84,7 @@ impl Session {
             let waits_for = WaitsFor::Position(*winner, Some(error));
             return self.again(job, working, waits_for);
         } else if error.retry()
-            && !matches!(error, Error::TimedOut { .. } | Error::NotPrimary { .. })
+            && !matches!(error, Error::TimedOut { .. } | Error::NotPrimary { .. } | Error::Busy { .. })
             && !(zoo::on(Bug::VictimStaysOpen) && error == Error::Deadlock)
         {
             self.txn = None;

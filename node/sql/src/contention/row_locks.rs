@@ -41,6 +41,8 @@ pub struct RowLockTable {
     awaiting: BTreeMap<u64, Awaited>,
     /// The victims of deadlocks, each with the session that has won, and whether it waits for that one's end.
     losers: BTreeMap<u64, (u64, bool)>,
+    /// The victims that InnoDB would have chosen too, until they have released their locks.
+    sure_victims: BTreeSet<u64>,
     /// Sessions that can continue.
     called: Vec<u64>,
     /// The waits of the newest cycle, beginning with that of its victim.
@@ -256,7 +258,10 @@ impl RowLockTable {
             let weight = |session: &u64| self.transactions.get(session).map_or(0, |it| it.rows_written);
             // The cycle begins with `me`, which loses if it is as light as any other.
             let at = (0..cycle.len()).min_by_key(|at| weight(&cycle[*at])).expect("a cycle has sessions");
-            let at = self.other_victim(&cycle, at).unwrap_or(at);
+            let other = self.other_victim(&cycle, at);
+            self.had_other_victim |= self.imitates_mariadb && other.is_some();
+            self.sure_victims.extend(self.is_victim_sure(&cycle, cycle[at]).then_some(cycle[at]));
+            let at = other.filter(|_| self.imitation.takes_other_victim).unwrap_or(at);
             let (victim, winner) = (cycle[at], cycle[(at + 1) % cycle.len()]);
             self.note_deadlock(&[&cycle[at..], &cycle[..at]].concat());
             self.losers.values_mut().filter(|it| it.0 == victim).for_each(|it| it.0 = winner);
@@ -400,6 +405,11 @@ impl RowLockTable {
             || self.awaiting.get(&session) == Some(&Awaited::Deadlock)
     }
 
+    /// Returns whether the session has lost a deadlock that it would have lost in InnoDB too.
+    pub(crate) fn is_sure_victim(&self, session: u64) -> bool {
+        self.sure_victims.contains(&session)
+    }
+
     /// Returns whether some locks in this table are not kept, so that a transaction may get one that conflicts with them.
     pub(crate) fn is_incomplete(&self, table: TableId) -> bool {
         self.granted.is_incomplete(table)
@@ -497,6 +507,7 @@ impl RowLockTable {
         self.questions.touch(session, true);
         self.leave(session);
         self.transactions.remove(&session);
+        self.sure_victims.remove(&session);
         self.losers.retain(|loser, (winner, waits)| {
             self.called.extend((*winner == session && *waits).then_some(*loser));
             *winner != session

@@ -5,9 +5,9 @@
 //! Source: `ha_innobase::store_lock` and `start_stmt` in MariaDB 10.11, without a binary log.
 //! Not here: the locks themselves, which the row store takes for the purpose that is chosen here.
 
-use crate::bind::tree::Clause;
+use crate::bind::tree::{Clause, Table};
 use crate::execute::{Cx, Stop};
-use crate::parse::syntax::{Rows, What};
+use crate::parse::syntax::{Rows, What, factors};
 use crate::plan::tree;
 use crate::session::env::Env;
 use plait_store::{Isolation, LockMode, Locking, names};
@@ -35,8 +35,11 @@ impl Kind {
                 Rows::Values(_) | Rows::Bulk(_) => Kind::Values,
             },
             What::Update(update) => {
-                let is_of_one = matches!(&update.choice.from[..], [table] if table.joins.is_empty());
-                if is_of_one { Kind::UpdateOfOne } else { Kind::UpdateOfJoin }
+                if factors(&update.choice.from).len() == 1 {
+                    Kind::UpdateOfOne
+                } else {
+                    Kind::UpdateOfJoin
+                }
             }
             What::Delete(_) => Kind::Delete,
         }
@@ -90,21 +93,22 @@ impl Cx<'_, '_> {
             // SKIP LOCKED locks only the rows that it takes, because their neighbours are about to change.
             (Some(Clause { skips: true, .. }), _) => Locking::Skipping,
             (Some(Clause { locking, skips: false }), _) | (None, Some(locking)) => locking,
-            (None, None) => self.lock_without_clause(plan.table.info.name()),
+            (None, None) => self.lock_without_clause(&plan.table),
         }
     }
 
     /// The lock on a table that the statement only reads.
-    pub(super) fn lock_without_clause(&self, table: &str) -> Locking {
+    pub(super) fn lock_without_clause(&self, table: &Table) -> Locking {
         let (kind, locals) = (self.memory.kind, &self.env.vars.locals);
         let Some((caller, program)) = locals.caller.zip(locals.program.as_ref()) else {
             return self.env.lock_of_sources(kind);
         };
 
         // The client's statement has opened the tables of its functions and triggers, each for writing if they write it.
+        // A view has opened its own.
         if kind == Kind::Query && self.env.txn.isolation() != Isolation::Serializable {
             Locking::None
-        } else if program.written.contains(names::bare(table)) {
+        } else if !table.is_in_view && program.written.contains(names::bare(table.info.name())) {
             Locking::ForUpdate
         } else {
             self.env.lock_of_sources(caller)

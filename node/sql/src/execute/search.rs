@@ -217,11 +217,8 @@ impl Cx<'_, '_> {
     pub(super) fn relevance(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {
         let (search, args) = (&self.annex.searches[at], values(args, row, self)?);
         self.arrived();
-        let locking = if search.table.temporary {
-            Locking::None
-        } else {
-            self.lock_without_clause(search.table.info.name())
-        };
+        let locking =
+            if search.table.temporary { Locking::None } else { self.lock_without_clause(&search.table) };
         if self.memory.searches[at].is_none() {
             let parsed = Parsed::of(&args[0], search.boolean)?;
             self.memory.searches[at] =

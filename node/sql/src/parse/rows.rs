@@ -93,7 +93,9 @@ pub fn share_locks(tokens: &mut Vec<TokenWithSpan>) {
         {
             tokens[at].token = Token::make_keyword("FOR");
             tokens[at + 1].token = REMOVED;
-            tokens[at + 3].token = REMOVED;
+            tokens[at + 2].token = REMOVED;
+            // The statement's text must still end where it did.
+            tokens[at + 3].token = Token::make_keyword("SHARE");
         }
     }
     tokens.retain(|it| it.token != REMOVED);

@@ -122,13 +122,11 @@ impl What {
             What::Select(..) | What::Values(..) | What::Call(..) | What::Explain(..) => return Vec::new(),
         };
 
-        let factors =
-            from.iter().flat_map(|it| it.joins.iter().map(|join| &join.relation).chain([&it.relation]));
         let name = |factor: &TableFactor| match factor {
             TableFactor::Table { name, .. } => Some(name.0.last()?.as_ident()?.value.clone()),
             _ => None,
         };
-        factors.filter_map(name).collect()
+        factors(from).into_iter().filter_map(name).collect()
     }
 }
 
@@ -158,6 +156,21 @@ impl Syntax {
             _ => false,
         }
     }
+}
+
+/// The tables and subqueries that are joined, also in parentheses.
+pub fn factors(from: &[TableWithJoins]) -> Vec<&TableFactor> {
+    let mut found = Vec::new();
+    for factor in from.iter().flat_map(|it| it.joins.iter().map(|join| &join.relation).chain([&it.relation]))
+    {
+        match factor {
+            TableFactor::NestedJoin { table_with_joins, .. } => {
+                found.extend(factors(std::slice::from_ref(table_with_joins)))
+            }
+            _ => found.push(factor),
+        }
+    }
+    found
 }
 
 /// Returns whether this is the word DUAL, which stands for no table.

@@ -16,7 +16,7 @@ use plait_base::rare::{self, Site};
 use plait_store::{Done, Error, Isolation, LockMode, Op, StepResult, Store, Txn, op};
 
 /// Returns whether the log has refused a definition because another one came first, so that it must be planned again.
-pub(super) fn is_outdated(alter: &Alter, error: &Error) -> bool {
+fn is_outdated(alter: &Alter, error: &Error) -> bool {
     match error {
         Error::SchemaChanged { .. } => true,
         // The plan has decided what IF NOT EXISTS and OR REPLACE do.
@@ -29,7 +29,7 @@ pub(super) fn is_outdated(alter: &Alter, error: &Error) -> bool {
 
 impl Job {
     /// Handles a refusal for a lock. If the session has lost one, the action fails when it begins again.
-    pub(super) fn after_lock(&mut self, action: Action, error: &Error) -> Flow {
+    fn after_lock(&mut self, action: Action, error: &Error) -> Flow {
         self.phase = match error.locked_table() {
             Some(table) => Phase::Locked { action, table: table.to_owned() },
             None => Phase::Again(action),
@@ -105,6 +105,52 @@ impl Session {
                 self.order_definition(&op, store)
             }
         }
+    }
+
+    /// Handles the verdict on a new definition.
+    pub(super) fn altered(
+        &mut self,
+        job: &mut Job,
+        store: &Store,
+        ctx: &Context<'_>,
+        alter: Box<Alter>,
+        tries_left: u32,
+    ) -> Flow {
+        match job.ruled(store) {
+            Ok(_) => {
+                watch::defined(&alter.0, &mut self.vars);
+                job.results.push(StepResult::Done(alter.applied(store, &mut self.vars)));
+                Flow::Continue
+            }
+            Err(error) if error.is_of_locks() => job.after_lock(Action::Alter(alter), &error),
+            Err(error) if tries_left > 0 && is_outdated(&alter, &error) => {
+                self.alter(job, store, ctx, alter, tries_left - 1)
+            }
+            Err(Error::SchemaChanged { table }) => {
+                Flow::Fail(Error::SchemaChanged { table: alter.table().map_or(table, |it| it.name.clone()) })
+            }
+            Err(error) => Flow::Fail(error),
+        }
+    }
+
+    /// Handles the verdict on the first table of `drops`.
+    pub(super) fn dropped(&mut self, job: &mut Job, mut drops: Drops, store: &Store) -> Flow {
+        let verdict = job.ruled(store);
+        if let Some(error) = verdict.as_ref().err().filter(|error| error.is_of_locks()) {
+            job.is_partly_done |= drops.has_dropped;
+            return job.after_lock(Action::Drop(drops), error);
+        }
+
+        let name = drops.names.pop_front();
+        match verdict {
+            Ok(_) => drops.has_dropped = true,
+            Err(Error::NoTable { .. }) => drops.missing.extend(name),
+            Err(error) => {
+                job.is_partly_done |= drops.has_dropped;
+                return Flow::Fail(error);
+            }
+        }
+        self.drop_next(job, drops, store)
     }
 
     /// Returns the operation that drops the next table. At the end, missing tables are reported: as a note with

@@ -83,7 +83,7 @@ impl Env<'_> {
     pub fn table(&mut self, name: &str) -> Result<Table, Error> {
         let table = match self.vars.temporary.table(name) {
             Some(table) => table,
-            None => Table { info: self.txn.table(self.store, name)?, temporary: false },
+            None => Table::new(self.txn.table(self.store, name)?, false),
         };
         self.vars.has_used_table = true;
         Ok(table)

@@ -363,15 +363,7 @@ impl Named {
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
             Ask::LockTables { tables, wait, if_exists } => {
-                let is_local = env.ctx.galera;
-                let locked_as = |(table, mode): (Arc<TableInfo>, LockMode)| {
-                    let name =
-                        if is_local { table_on_node(table.name(), me.slot) } else { table.name().to_owned() };
-                    (table.id, name, mode)
-                };
-                let tables: Vec<_> =
-                    tables_to_lock(tables, *if_exists, env)?.into_iter().map(locked_as).collect();
-
+                let tables = names_to_lock(tables_to_lock(tables, *if_exists, env)?, env);
                 let name = |(_, table, mode): &(_, String, LockMode)| match mode {
                     LockMode::TableRead => lock_of_reader(table, &me),
                     _ => lock_of_table(table),
@@ -510,4 +502,20 @@ fn give_back(env: &mut Env<'_>, info: &Arc<TableInfo>, names: Vec<String>) -> Re
         env.txn.delete(env.store, info, key_of(name))?;
     }
     Ok(Found::Gave(names))
+}
+
+/// Each table with the name under which it is locked. By Galera's rules, that lock holds only on this node.
+fn names_to_lock(
+    tables: impl IntoIterator<Item = (Arc<TableInfo>, LockMode)>,
+    env: &Env<'_>,
+) -> Vec<(plait_store::TableId, String, LockMode)> {
+    let locked_as = |(table, mode): (Arc<TableInfo>, LockMode)| {
+        let name = if env.ctx.galera {
+            table_on_node(table.name(), env.local.slot())
+        } else {
+            table.name().to_owned()
+        };
+        (table.id, name, mode)
+    };
+    tables.into_iter().map(locked_as).collect()
 }

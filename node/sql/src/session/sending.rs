@@ -100,7 +100,7 @@ impl Session {
                 job.phase = Phase::Commit { txn: Box::new(txn), then };
                 Flow::Return(Progress::Order(op))
             }
-            Ok(None) => match txn.check_locks(store) {
+            Ok(None) => match txn.check_locks(store, self.slot) {
                 Ok(()) => self.committed(job, store, ctx, then),
                 Err(error) => {
                     job.rest_on(store.applied());

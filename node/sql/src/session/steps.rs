@@ -132,7 +132,7 @@ impl Steps {
         write: RowWrite,
         env: &mut Env<'_>,
     ) -> Result<Option<StepResult>, Error> {
-        let target = Binder::new(env, Reach::Tables).target(Table { info, temporary: false })?;
+        let target = Binder::new(env, Reach::Tables).target(Table::new(info, false))?;
         self.write = Some(Box::new((target, write)));
         Ok(None)
     }

@@ -71,7 +71,7 @@ impl Private {
 impl Temporary {
     pub fn table(&self, name: &str) -> Option<Table> {
         let store = &self.0.as_ref()?.store;
-        Some(Table { info: store.table(name, store.applied())?.clone(), temporary: true })
+        Some(Table::new(store.table(name, store.applied())?.clone(), true))
     }
 
     fn private(&mut self) -> &mut Private {
@@ -167,7 +167,7 @@ impl Temporary {
             Savepoint::Set(name) => return txn.savepoint(name.clone()),
             Savepoint::Release(name) => txn.release(name).inspect_err(|_| txn.release_all()),
             Savepoint::Back(name) => {
-                txn.back_to(name).inspect_err(|_| *txn = Txn::new(Isolation::ReadCommitted))
+                txn.back_to(name).map(drop).inspect_err(|_| *txn = Txn::new(Isolation::ReadCommitted))
             }
         };
     }

@@ -83,7 +83,7 @@ impl Session {
 
     /// Opens a transaction.
     pub(crate) fn open(&mut self, isolation: Isolation) -> &mut Txn {
-        self.admitted[0] = 0;
+        (self.admitted[0], self.early_savepoint) = (0, 0);
         self.txn_start = TransactionStart::Settled;
         self.txn.insert(Txn::new(isolation))
     }
@@ -118,9 +118,10 @@ impl Session {
             (TransactionStart::Tentative, true) => self.vars.reset_next_transaction(),
             (TransactionStart::Tentative, false) => self.txn = None,
             (TransactionStart::Unused, false) => {
-                if let Some(txn) = self.txn.as_mut().filter(|txn| txn.snapshot().is_some()) {
-                    *txn = Txn::new(txn.isolation());
-                }
+                // The functions that it has called must stay as they are.
+                let is_needless =
+                    |txn: &&mut Txn| txn.snapshot().is_some() && txn.table_names().next().is_none();
+                self.txn.iter_mut().filter(is_needless).for_each(Txn::begin_again);
             }
             (TransactionStart::Unused, true) | (TransactionStart::Settled, _) => {}
         }
@@ -131,19 +132,31 @@ impl Session {
         self.vars.in_transaction = self.txn.is_some();
     }
 
-    pub(super) fn savepoint(&mut self, job: &mut Job, what: Savepoint) -> Flow {
+    pub(super) fn savepoint(&mut self, job: &mut Job, what: Savepoint, ctx: &Context<'_>) -> Flow {
         if self.txn.is_none() && !self.vars.autocommit() {
             let isolation = self.vars.enter_transaction(self.vars.state.next_transaction);
             self.open(isolation);
             self.vars.reset_next_transaction();
+            self.txn_start = TransactionStart::Unused;
         }
-        self.txn_start = TransactionStart::Settled;
 
         let done = match (&mut self.txn, &what) {
-            (Some(txn), Savepoint::Set(name)) => {
-                admit_savepoint(txn, name, &self.vars).map(|()| txn.savepoint(name.clone()))
-            }
-            (Some(txn), Savepoint::Back(name)) => txn.back_to(name),
+            (Some(txn), Savepoint::Set(name)) => admit_savepoint(txn, name, &self.vars).map(|()| {
+                txn.savepoint(name.clone());
+                if self.txn_start == TransactionStart::Unused {
+                    self.early_savepoint = txn.last_savepoint();
+                }
+            }),
+            (Some(txn), Savepoint::Back(name)) => txn.back_to(name).map(|number| {
+                // InnoDB knows no savepoint from before its first use, and so rolls back its whole transaction. At
+                // SERIALIZABLE that would break the guarantee for the reads which the client has seen.
+                if number <= self.early_savepoint
+                    && (ctx.galera || txn.isolation() != Isolation::Serializable)
+                {
+                    txn.begin_again();
+                    (self.txn_start, self.has_ended) = (TransactionStart::Unused, true);
+                }
+            }),
             (Some(txn), Savepoint::Release(name)) => txn.release(name),
             // Outside a transaction, SAVEPOINT has no effect: the savepoint would be released when the statement ends.
             (None, Savepoint::Set(_)) => Ok(()),

@@ -237,6 +237,14 @@ impl Session {
         store: &Store,
         ctx: &Context<'_>,
     ) -> Flow {
+        if let (None, Some(txn), Ok(())) = (&working.own, &mut self.txn, &outcome)
+            && let Err(error) = txn.check_reader(store, self.slot)
+        {
+            job.rest_on(store.applied());
+            working.tries_left = 0;
+            return self.failed(job, working, error, store);
+        }
+
         let Err(error) = outcome else { return self.ran(job, working, store, ctx) };
         working.before.keep_variables(&self.vars);
         self.failed(job, working, error, store)

@@ -4,6 +4,7 @@
 //! next line is its answer, or `waits`. A line such as `b: ok 1` is the answer of a statement that has waited.
 //! `a times out` lets the time of that session's wait pass. A line that begins with `##` starts anew with an empty store.
 //! `! queues` turns the row queues on, `! new leader` empties them, and `! import` reloads the third node from a snapshot.
+//! After `! no questions`, no search asks another node, so that certification alone decides.
 //! `a waits on` lets up to two seconds pass, in ticks. From `! cut` to `! heal`, the first two nodes lose each other's inquiries.
 //! With `PLAIT_GOLDEN=write`, the answers in the files are replaced.
 
@@ -55,6 +56,9 @@ impl Stage {
                 for node in &mut self.cluster.nodes {
                     node.local.queues.cluster = Member::new(Duration::from_secs(1));
                 }
+            }
+            "no questions" => {
+                self.cluster.nodes.iter_mut().for_each(|node| node.local.queues.inquiries.is_off = true)
             }
             "cut" | "heal" => self.is_cut = command == "cut",
             "new leader" => self.arbiter = Arbiter::default(),

@@ -16,6 +16,8 @@ use crate::{Error, names};
 use plait_base::{Bytes, Seqno, Slot};
 use std::sync::Arc;
 
+const READER_LOCKS_MAX: usize = 256;
+
 /// The ranges of one time slice. A scan asks for its range in many parts, which are joined here.
 #[derive(Default)]
 struct JoinedRanges(Vec<(LockedKeys, LockPurpose)>);
@@ -167,32 +169,40 @@ impl Txn {
         ReadRange { table, index, from, to, read_at }
     }
 
-    /// Ends a transaction that takes no part. It fails if another node has changed what it has locked.
-    pub fn check_locks(&mut self, store: &Store) -> Result<(), Error> {
+    /// Ends a transaction that takes no part. It fails if another node has changed what it has locked, or has committed a
+    /// conflicting lock whose effects it may have seen.
+    pub fn check_locks(&mut self, store: &Store, me: Slot) -> Result<(), Error> {
         // At SERIALIZABLE all reads are from one snapshot, whatever has happened since.
         let is_exempt = self.galera || self.isolation == Isolation::Serializable;
-        if is_exempt || self.held.iter().next().is_none() || zoo::on(Bug::ReaderLocksNotChecked) {
+        if is_exempt || self.held.is_empty() || zoo::on(Bug::ReaderLocksNotChecked) {
             return Ok(());
         }
         self.definitions.check(store, |_| true)?;
 
         for (keys, taken) in self.held.iter() {
             let mode = if let Guard::Lock(mode) = keys.guard { mode } else { LockMode::Gap };
-            // The transaction has read nothing after its last search, so an idle worker may have ended right there.
-            let is_last_search = taken.at >= self.current
-                && (taken.purpose, mode) != (LockPurpose::ForShare, LockMode::Shared);
-            if is_last_search || store.tables.get(&keys.space.0).is_none_or(|table| table.changed <= taken.at)
-            {
-                continue;
-            }
+            let has_read_since = taken.at < self.current;
+            let has_changed = store.tables.get(&keys.space.0).is_some_and(|table| table.changed > taken.at);
+            let checks_marks = has_read_since && keys.guard == Guard::Lock(mode) && !mode.is_of_table();
 
-            let mut set = WriteSet::default();
-            let lock = HeldLock { mode, keys: self.range_in(&mut set, keys, taken.at) };
-            let verdict =
-                store.certify_locked_rows(&set, &lock, mode, &mut None, Slot::ALL[0], &mut { u32::MAX });
-            verdict.expect("the budget has no limit")?;
+            // If it has read nothing after its last search, an idle worker may have ended right there.
+            let counts = has_read_since || (taken.purpose, mode) == (LockPurpose::ForShare, LockMode::Shared);
+            if counts && has_changed || checks_marks && store.lock_marks.newest() > taken.at {
+                let mut set = WriteSet { checks_marks, ..WriteSet::default() };
+                let lock = HeldLock { mode, keys: self.range_in(&mut set, keys, taken.at) };
+                let verdict = store.certify_lock(&set, &lock, &mut Default::default(), me, &mut { u32::MAX });
+                verdict.expect("the budget has no limit")?;
+            }
         }
         Ok(())
+    }
+
+    /// The same check after a statement of an open transaction, because a reader may end with ROLLBACK. Its cost for each
+    /// statement is bounded, so a reader with many locks is checked only at its COMMIT.
+    pub fn check_reader(&mut self, store: &Store, me: Slot) -> Result<(), Error> {
+        let is_due =
+            self.held.len() <= READER_LOCKS_MAX && self.held.iter().any(|(_, it)| it.at < self.current);
+        if is_due && !self.takes_part() { self.check_locks(store, me) } else { Ok(()) }
     }
 
     /// The memory that the recorded locks need until the commit is applied.

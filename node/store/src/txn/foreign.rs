@@ -24,6 +24,7 @@ use crate::value::Value;
 use crate::value::convert::{Mode, assign};
 use crate::zoo::Bug;
 use crate::{foreign, index, key, row, zoo};
+use plait_base::Seqno;
 use std::ops::{Bound, ControlFlow};
 use std::sync::Arc;
 
@@ -95,7 +96,7 @@ impl Txn {
         }
         let mut scan = match foreign::path(&parent.def, &columns) {
             None => return Ok(false),
-            Some(Path::Row) => return Ok(self.hold(store, &parent, place)),
+            Some(Path::Row) => return self.hold(store, &parent, place),
             Some(Path::Index(at)) if is_unique_value(&parent.def.indexes[at], place) => {
                 return self.hold_value(store, &parent, at, place);
             }
@@ -116,20 +117,22 @@ impl Txn {
         Ok(found.is_some())
     }
 
-    /// Returns whether a row exists now, even if it is newer than the snapshot. If the row exists, certification
-    /// checks that it still exists at the commit.
-    fn hold(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> bool {
+    /// Returns whether a row exists now, and locks it. Under snapshot isolation, a row that is newer than a snapshot which
+    /// the client has seen is a conflict.
+    fn hold(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Result<bool, Error> {
         if let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) {
-            return write.now.is_some();
+            return Ok(write.now.is_some());
         }
-        let now = store.applied();
-        let version = entry(store, info, key).and_then(|entry| entry.at(now));
+        let version = entry(store, info, key).and_then(|entry| entry.at(store.applied()));
         let there = version.is_some_and(Version::is_row);
-        if let Some(version) = version {
-            self.rest_on(version.seqno);
-        }
         self.lock_parent(store, info, None, key, there);
-        there
+
+        let seqno = version.map_or(Seqno::ZERO, |it| it.seqno);
+        if self.is_snapshot_seen && !self.sees_newest() && seqno > self.at() {
+            return Err(self.lost(info, key, seqno));
+        }
+        self.rest_on(seqno);
+        Ok(there)
     }
 
     /// Like [`hold`](Txn::hold), for a value of a unique secondary index.
@@ -180,13 +183,13 @@ impl Txn {
 
         let purpose = (!zoo::on(Bug::ParentNotCertified)).then_some(LockPurpose::Foreign);
         self.locking_for(purpose, |txn| txn.lock(space, key, LockMode::Parent));
-        self.note_found(space, key, LockMode::Shared);
+        // Children are often added while their parent changes. Without a wait, one of the two would be refused.
+        let keys = LockedKeys::key(space, Guard::Lock(LockMode::Parent), key);
+        if !self.held.has(&keys) {
+            self.note_searched(space, &keys.keys(), LockMode::Shared);
+        }
         if !self.lists_locks {
-            self.certify_since(
-                info,
-                LockedKeys::key(space, Guard::Lock(LockMode::Parent), key),
-                store.applied(),
-            );
+            self.certify_since(info, keys, store.applied());
         }
     }
 

@@ -26,7 +26,7 @@ pub(super) enum Guard {
     Lock(LockMode),
     /// No row there may change. A read leaves no mark, and is certified under Galera's rules too.
     Read,
-    /// Like a read, for the search of a FULLTEXT key, which locks no gaps. Galera's rules leave it out.
+    /// Like a read, for a search that locks no gaps and has not asked the other nodes. Galera's rules leave it out.
     Searched,
 }
 
@@ -108,6 +108,14 @@ impl LockedKeys {
 impl HeldLocks {
     pub fn iter(&self) -> impl Iterator<Item = (&LockedKeys, &Taken)> {
         self.locks.iter()
+    }
+
+    pub fn len(&self) -> usize {
+        self.locks.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.locks.is_empty()
     }
 
     pub fn has(&self, keys: &LockedKeys) -> bool {

@@ -169,7 +169,11 @@ impl Txn {
         let Some(entry) = self.unaltered(store, info)?.rows.get(key) else { return Ok(None) };
         if entry.newest.is_row() {
             self.lock((info.id, None), key, mode);
-            self.note_found((info.id, None), key, mode);
+            if mode.is_exclusive() && !store.referrers(info.name()).is_empty() {
+                self.note_searched((info.id, None), &KeyRange::between(key, key), mode);
+            } else {
+                self.note_found((info.id, None), key, mode);
+            }
         }
         if entry.newest.seqno > self.seen_by_writes() {
             return Err(self.lost(info, key, entry.newest.seqno));
@@ -310,9 +314,11 @@ impl Txn {
 
     /// Notes the keys of one call of a scan at which it would have waited for a transaction of its own node.
     fn note_trail(&mut self, scan: &Scan, rules: Rules, trail: &Trail) {
-        // A foreign key's scan belongs to a write, so certification finds its conflicts.
+        // A foreign key's scan belongs to a write, which needs its keys only if it fails.
         if scan.foreign {
-            return;
+            let rows = trail.rows.iter().map(|(entry, _)| scan.row_key(entry));
+            rows.for_each(|key| self.note_found((scan.info.id, None), key, rules.mode));
+            return self.note_found((scan.info.id, scan.index), &scan.from, LockMode::Gap);
         }
         let (rows, waits_for_all) = ((scan.info.id, None), !self.waits_only_for_matches(scan, rules));
         if scan.is_unique_lookup() && scan.has_found && !trail.has_missed {

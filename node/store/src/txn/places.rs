@@ -172,8 +172,9 @@ impl Txn {
             let range = (Bound::Included(place.clone()), Bound::Excluded(key::past(&place)));
             let part = self.tables.get(&info.id);
             let own = part.into_iter().flat_map(|part| part.places[n].range(range.clone()));
-            let own = own.map(|entry| index::split(def, entry).1).find(|key| !except.contains(key));
-            if let Some(key) = own {
+            let mut own = own.map(|entry| index::split(def, entry).1).peekable();
+            let is_written = own.peek().is_some();
+            if let Some(key) = own.find(|key| !except.contains(key)) {
                 rivals.push((n, key.to_vec()));
                 continue;
             }
@@ -189,8 +190,11 @@ impl Txn {
                 }
                 let Some(row) = table.rows.get(key) else { continue };
                 let here = stands(info, def, row.at(at), &place);
-                // The conflict is reported at once, because the commit would fail.
-                if row.newest.seqno > at && here != stands(info, def, Some(row.newest), &place) {
+                // The conflict is reported at once, because the commit would fail. If the transaction has written the value
+                // before, InnoDB would have made the other row wait, and would report no duplicate here.
+                if here && is_written
+                    || row.newest.seqno > at && here != stands(info, def, Some(row.newest), &place)
+                {
                     lost = Some((key.to_vec(), row.newest.seqno));
                     break;
                 }

@@ -113,8 +113,8 @@ impl Txn {
         self.savepoints.last_number
     }
 
-    /// Undoes all writes since a savepoint. Keeps that savepoint and removes all later ones.
-    pub fn back_to(&mut self, name: &str) -> Result<(), Error> {
+    /// Undoes all writes since a savepoint. Keeps that savepoint and removes all later ones. Returns its number.
+    pub fn back_to(&mut self, name: &str) -> Result<u64, Error> {
         let number = self.savepoints.number(name)?;
         self.savepoints.remove(number + 1..);
 
@@ -123,7 +123,13 @@ impl Txn {
         self.undo_to(mark.writes, mark.bytes);
         self.undone = self.undone.max(Some(Undone::ToSavepoint(Reverse(number))));
         self.unlocked.has_read_catalogue |= zoo::on(Bug::SnapshotStuckBeforeLock);
-        Ok(())
+        Ok(number)
+    }
+
+    /// Forgets the snapshot and all locks. The savepoints stay, so they must be from before the first write.
+    pub fn begin_again(&mut self) {
+        let (savepoints, accesses) = (std::mem::take(&mut self.savepoints), self.accesses.take());
+        *self = Txn { savepoints, accesses, ..Txn::new(self.isolation) };
     }
 
     /// Removes the named savepoint and all later savepoints. No writes are undone.

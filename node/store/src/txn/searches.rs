@@ -1,13 +1,14 @@
 //! The keys that a statement has searched with locks. On one server, it would wait there for the open writes of others.
 //!
-//! The session asks the other nodes about these keys before the statement answers. It need not ask about a row that was found
-//! by a unique key, if certification will judge the lock on that row.
+//! The session asks the other nodes about these keys before the statement answers. A write that succeeds need not ask about a row that
+//! it has found by a unique key: it has no effect unless certification accepts the lock on that row. But it does ask
+//! about the parents of foreign keys, to save refusals.
 //! Invariant: the list covers all such keys. If it grows too large, one range replaces those of an index.
 //! Not here: the questions and their answers (the SQL crate).
 
 use crate::conflicts::LockMode;
 use crate::index;
-use crate::key::Key;
+use crate::key::{self, Key};
 use crate::lock_marks::later_end;
 use crate::op::{HeldLock, Op, WriteSet};
 use crate::store::Store;
@@ -21,6 +22,8 @@ use std::sync::Arc;
 /// The size of a list, which travels in one message, and the size of a range beside its keys.
 const BYTES_MAX: usize = 64 << 10;
 const RANGE_BYTES: usize = 16;
+/// A statement that writes needs its found rows only if it fails, and then its last ones have caused that.
+const FOUND_BY_WRITE_MAX: usize = 64;
 
 /// Keys at which a statement would wait for each lock that conflicts with `mode`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +37,7 @@ pub struct Searched {
 pub(super) struct Searches {
     ranges: Vec<Searched>,
     bytes: usize,
-    /// The rows and values that were found by a unique key, while the transaction had no reason to take part.
+    /// The rows and values that were found by a unique key, and as gaps the values that a foreign key has looked for.
     found: Vec<(KeySpace, Key, LockMode)>,
 }
 
@@ -107,16 +110,27 @@ impl Txn {
     }
 
     pub(super) fn note_found(&mut self, space: KeySpace, key: &[u8], mode: LockMode) {
-        if self.lists_locks && !self.is_firm && self.bytes == 0 {
+        if self.searches.found.len() >= FOUND_BY_WRITE_MAX && self.has_statement_written() {
+            self.searches.found.clear();
+        }
+        if self.lists_locks {
             self.searches.found.push((space, key.into(), mode));
         }
     }
 
+    /// Returns whether the statement has found a row by a unique key.
+    pub fn has_found_rows(&self) -> bool {
+        !self.searches.found.is_empty()
+    }
+
     /// Takes the keys about which the other nodes must be asked, once the statement has run to its end.
-    pub fn take_searches(&mut self) -> Vec<Searched> {
-        if !self.searches.found.is_empty() && !self.takes_part() {
+    pub fn take_searches(&mut self, has_failed: bool) -> Vec<Searched> {
+        if has_failed || !(self.has_statement_written() && self.takes_part()) {
             for (space, key, mode) in std::mem::take(&mut self.searches.found) {
-                let keys = LockedKeys::key(space, Guard::Lock(mode), &key).keys();
+                let keys = match mode {
+                    LockMode::Gap => KeyRange { from: key.to_vec(), to: Some(key::past(&key)) },
+                    _ => LockedKeys::key(space, Guard::Lock(mode), &key).keys(),
+                };
                 self.searches.add(Searched { space, mode, keys });
             }
         }
@@ -159,7 +173,11 @@ impl Txn {
         }
         for searched in searches {
             let info = Arc::clone(&self.tables[&searched.space.0].info);
-            self.certify_since(&info, searched.locked(searched.mode), self.current);
+            self.certify_since(
+                &info,
+                LockedKeys::range(searched.space, Guard::Searched, &searched.keys),
+                self.current,
+            );
         }
     }
 

@@ -16,7 +16,8 @@ pub struct Transaction {
     pub reach: Vec<Lock>,
     pub earlier_reach: usize,
     pub may_be_firm: bool,
-    /// True if it has used SKIP LOCKED at SERIALIZABLE. What that passes is certified, although nobody waits for it.
+    /// True if keys that it has passed are certified, although nobody waits for them: with SKIP LOCKED at SERIALIZABLE, or
+    /// at READ COMMITTED while searches ask no other node.
     pub has_skipped: bool,
     /// The locks that it certainly has, and whether one of them is firm.
     pub locks: Vec<Lock>,
@@ -132,7 +133,7 @@ impl History {
                 && conflicts(&own.reach, &it.reach)
         };
 
-        if own.may_be_firm && self.transactions.values().any(is_rival) {
+        if self.transactions.values().any(is_rival) {
             return Ok(());
         }
         Err("its COMMIT is refused, but no transaction of another node has had a conflicting lock".to_owned())

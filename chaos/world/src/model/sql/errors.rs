@@ -165,7 +165,8 @@ impl SqlModel {
             Error::Sql { code: NOT_WAITING, .. }
                 if matches!(pending.command, Command::Run(_, Via::NoWait)) =>
             {
-                has_holder() || causes.has_waited(GRANT_MS) && causes.outage
+                self.rivals.has_open_holder(id, &tables, causes.asked_ns)
+                    || causes.has_waited(GRANT_MS) && (has_holder() || causes.outage)
             }
             Error::Sql { code: INTERRUPTED, .. } => session.is_killed || causes.low_memory,
             // The model's writes are small, so they must have waited.

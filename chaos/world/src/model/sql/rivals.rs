@@ -81,6 +81,12 @@ impl Rivals {
         self.others(id).any(|it| it.slot == id.slot && it.holds(tables, since_ns))
     }
 
+    /// Returns whether there is a holder that its own node can name.
+    pub fn has_open_holder(&self, id: RequestId, tables: &[usize], since_ns: u64) -> bool {
+        self.others(id).any(|it| it.holds(tables, since_ns))
+    }
+
+    /// The same for the leader's queues.
     pub fn has_holder(&self, id: RequestId, tables: &[usize], since_ns: u64) -> bool {
         self.others(id).any(|it| it.holds(tables, self.known_since(since_ns)))
     }

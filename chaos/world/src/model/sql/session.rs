@@ -141,6 +141,7 @@ impl SessionState {
                     open.savepoints.push(Savepoint {
                         name,
                         statements: open.statements.len(),
+                        is_early: open.oldest.is_none(),
                         temporary: open.temporary.clone(),
                     });
                 }
@@ -150,6 +151,9 @@ impl SessionState {
                 open.statements.truncate(open.savepoints[at].statements);
                 open.temporary.clone_from(&open.savepoints[at].temporary);
                 open.savepoints.truncate(at + 1);
+                if open.savepoints[at].is_early && open.mode.isolation != Isolation::Serializable {
+                    (open.oldest, open.plain_reads, open.first_read) = (None, 0, 0);
+                }
             }
             Command::Release(name) => {
                 let (at, open) = self.savepoint(name).zip(self.open.as_mut()).expect("it was not refused");

@@ -48,6 +48,8 @@ pub struct Savepoint {
     pub name: u64,
     /// The number of statements before it.
     pub statements: usize,
+    /// True if no statement was sent before it, so that a rollback to it gives up the snapshot.
+    pub is_early: bool,
     pub temporary: Option<Rows>,
 }
 

@@ -40,6 +40,7 @@ const INVARIANTS: &[(&str, &str)] = &[
     ("model", "each answer is one that a simple model of the service allows"),
     ("names", "no two starts of a node have the same boot epoch"),
     ("objects", "a RENAME is atomic, and only one CREATE of a name is acknowledged"),
+    ("one-server", "searches and locks give only results that one server could give"),
     ("open", "a node with an undamaged disk starts"),
     ("orders", "no row exists without the parent that its foreign key names"),
     ("outcome", "a request has its whole effect or none, as its answer says"),

@@ -64,20 +64,6 @@ impl Sql {
         self.running().find(|it| self.sessions.len() > 1 && differs(it)).map(|it| &it.place)
     }
 
-    /// A savepoint that may come before the first statement of its transaction, if some session rolls back to one.
-    fn early_savepoint(&self) -> Option<&Place> {
-        let is_before_data = |it: &Statement| {
-            ["BEGIN", "START", "SET", "COMMIT", "ROLLBACK"].iter().any(|word| it.begins_with(word))
-                && !it.has("TO")
-        };
-        let pairs = self.sessions.values().flat_map(|all| all.windows(2));
-        let mut early = pairs.filter(|it| is_before_data(&it[0]) && it[1].begins_with("SAVEPOINT"));
-        let found = early.next().map(|it| &it[1].place);
-
-        self.contended(|it| it.has("ROLLBACK TO") || it.has("ROLLBACK WORK TO"))?;
-        found.or_else(|| self.contended(|it| it.is_program() && it.has("SAVEPOINT")))
-    }
-
     /// Sessions can wait for each other only if two of them take several named locks.
     fn crossed_locks(&self) -> Option<&Place> {
         let takings = |it: &Statement| it.words().filter(|word| *word == "GET_LOCK").count();
@@ -194,7 +180,6 @@ pub fn not_imitated(scenario: &Scenario, settings: &[String]) -> Vec<String> {
         ),
         (sql.contended(|it| it.has("SKIP LOCKED")), "SKIP LOCKED locks gaps"),
         (sql.contended(|it| is_set_dirty || sets_dirty(it)), "READ UNCOMMITTED shows open writes"),
-        (sql.early_savepoint(), "a rollback to a savepoint before the first statement releases all locks"),
         (
             sql.all().find(|it| names_engine(it)).map(|it| &it.place),
             "MyISAM, Aria, MEMORY and the like have no transactions and no row locks",

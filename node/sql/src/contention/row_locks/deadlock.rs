@@ -57,26 +57,31 @@ fn held_text(held: Option<LockMode>) -> &'static str {
 }
 
 impl RowLockTable {
-    /// The position of a session that InnoDB might choose in place of the `usual` victim, if the imitation asks for that one.
+    /// The position of a session that InnoDB might choose in place of the `usual` victim.
     ///
     /// InnoDB adds a transaction's kinds of locks to its rows. Their number is only estimated here, so a session is safe if it is
     /// clearly heavier, or if both numbers are equal.
-    pub(super) fn other_victim(&mut self, cycle: &[u64], usual: usize) -> Option<usize> {
+    pub(super) fn other_victim(&self, cycle: &[u64], usual: usize) -> Option<usize> {
         const MARGIN: u64 = 2;
-        if !self.imitates_mariadb {
-            return None;
-        }
-
         let measure = |at: usize| {
             let rows = self.transactions.get(&cycle[at]).map_or(0, |it| it.rows_written);
-            [rows, self.granted.kinds(cycle[at]) as u64]
+            [rows, self.granted.kinds(cycle[at]).len() as u64]
         };
         let weight = |at: usize| measure(at).iter().sum::<u64>();
         let is_near = |at: &usize| measure(*at) != measure(usual) && weight(*at) < weight(usual) + MARGIN;
-        let other = (0..cycle.len()).filter(is_near).min_by_key(|at| weight(*at));
+        (0..cycle.len()).filter(is_near).min_by_key(|at| weight(*at))
+    }
 
-        self.had_other_victim |= other.is_some();
-        other.filter(|_| self.imitation.takes_other_victim)
+    /// Returns whether InnoDB would surely choose this victim: each other session has its kinds of locks and at least as many
+    /// rows, or so many more rows that the locks don't matter.
+    pub(super) fn is_victim_sure(&self, cycle: &[u64], victim: u64) -> bool {
+        let rows = |session: u64| self.transactions.get(&session).map_or(0, |it| it.rows_written);
+        let (own_rows, own_kinds) = (rows(victim), self.granted.kinds(victim));
+
+        cycle.iter().all(|other| {
+            rows(*other) > own_rows + own_kinds.len() as u64
+                || rows(*other) >= own_rows && self.granted.kinds(*other) == own_kinds
+        })
     }
 
     /// `cycle` begins with the victim. Each of its sessions waits for a key.

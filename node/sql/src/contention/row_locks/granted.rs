@@ -309,12 +309,17 @@ impl Granted {
         true
     }
 
-    /// The number of a session's pairs of an index and a mode. An insert has none, because InnoDB's lock is implicit.
-    pub fn kinds(&self, me: u64) -> usize {
-        let Some(holder) = self.holders.get(&me) else { return 0 };
+    /// A session's pairs of an index and a mode, sorted. Each tells whether its index is a secondary one, and has no mode for
+    /// ranges. An insert has none, because InnoDB's lock is implicit.
+    pub fn kinds(&self, me: u64) -> Vec<(bool, &'static str)> {
+        let Some(holder) = self.holders.get(&me) else { return Vec::new() };
         let keys = holder.keys.iter().filter(|it| it.2 != LockMode::Insert);
         let of_keys: BTreeSet<_> = keys.map(|(space, _, mode)| (space, mode.letter())).collect();
-        of_keys.len() + holder.spaces.len()
+
+        let all = of_keys.into_iter().chain(holder.spaces.iter().map(|space| (space, "")));
+        let mut kinds: Vec<_> = all.map(|(space, mode)| (space.1.is_some(), mode)).collect();
+        kinds.sort_unstable();
+        kinds
     }
 
     /// The numbers of a session's locks, and of the rows that it has locked one by one.

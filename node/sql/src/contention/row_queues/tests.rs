@@ -144,11 +144,10 @@ fn a_lost_request_and_a_lost_release_are_made_up_for() {
 
 #[test]
 fn shared_holders_keep_out_a_writer_and_those_behind_it() {
-    use LockMode::{Parent, Shared, Update};
+    use LockMode::{Shared, Update};
     let mut nodes = Nodes::new();
     assert!(!nodes.ask(0, 1, b"a", Shared) && !nodes.ask(1, 1, b"a", Shared));
     assert!(nodes.ask(2, 1, b"a", Update) && nodes.ask(0, 2, b"a", Shared));
-    assert!(!nodes.ask(1, 2, b"a", Parent));
 
     nodes.end(0, 1);
     assert!(nodes.waits(2, 1));
