@@ -42,7 +42,8 @@ CONSUMERS = {
     "cursor": "BEGIN DECLARE found INT; DECLARE r CURSOR FOR {query}; OPEN r; FETCH r INTO found; SET @x = found; END",
     "RETURN": "SELECT {name}_value() INTO @x",
     "CREATE … SELECT": "CREATE TABLE copy{who} {query}",
-    "CREATE TEMPORARY … SELECT": "CREATE TEMPORARY TABLE scratch {query}",
+    # As in Plait, a read of such a table does not begin the snapshot. One of InnoDB's does.
+    "CREATE TEMPORARY … SELECT": "CREATE TEMPORARY TABLE scratch ENGINE = MEMORY {query}",
 }
 ONLY_IN_ROUTINES = ["IF", "CASE", "DECLARE", "cursor"]
 

@@ -84,7 +84,8 @@ impl Session {
             Some(earlier) if earlier.silent.is_empty() => {
                 return self.conclude(job, working, outcome, store, ctx);
             }
-            Some(earlier) => {
+            Some(mut earlier) => {
+                earlier.question.searches = searches;
                 local.queues.inquiries.resume(ctx.connection, earlier);
                 return self.waited_for_answers(
                     job,

@@ -6,7 +6,7 @@
 use crate::kit::*;
 use crate::locks::Stage;
 use plait_base::Seqno;
-use plait_store::{Op, Settings, Versions};
+use plait_store::{LockMode, Op, Settings, Verdict, Versions};
 
 const TABLES: [&str; 14] = [
     "CREATE TABLE event (id INT PRIMARY KEY, code INT UNIQUE, hall INT, seats INT, KEY (hall))",
@@ -201,6 +201,29 @@ fn locks_enter_the_log_only_once_all_nodes_know_them() {
         stage.cluster.log.iter().all(|op| op[1] <= 24),
         "a node with rules 4 knows each kind of operation"
     );
+}
+
+#[test]
+fn a_foreign_keys_lock_of_rules_6_still_passes_an_update_of_its_parent() {
+    for (named, commits) in [(LockMode::Parent, true), (LockMode::Shared, false)] {
+        let mut cluster = Cluster::new(Settings::default());
+        let (mut child, mut parent) = (cluster.session(1), cluster.session(2));
+        for text in [
+            "CREATE TABLE p (id INT PRIMARY KEY, n INT)",
+            "CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id))",
+            "INSERT INTO p VALUES (1, 0)",
+            "BEGIN",
+            "INSERT INTO c VALUES (1, 1)",
+        ] {
+            done(&mut cluster, &mut child, text);
+        }
+        done(&mut cluster, &mut parent, "UPDATE p SET n = 1 WHERE id = 1");
+
+        let mut set = child.transaction().unwrap().write_set(&cluster.nodes[0].store).unwrap();
+        set.locks.iter_mut().find(|lock| lock.mode == LockMode::Shared).unwrap().mode = named;
+        let verdict = cluster.order(Op::WriteSet(set).encode());
+        assert_eq!(matches!(verdict, Verdict::Done { .. }), commits, "{named:?}: {verdict:?}");
+    }
 }
 
 #[test]

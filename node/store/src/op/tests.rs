@@ -244,3 +244,27 @@ fn a_definition_without_extras_has_the_bytes_of_format_7() {
     assert_eq!(Op::decode(&bytes.clone().into()), Ok(Op::Create(def.clone())));
     assert_eq!(Op::Create(def).encode(), bytes);
 }
+
+#[test]
+fn the_bytes_that_rules_7_add_are_these() {
+    let (from, to) = (Bytes::from_static(b"a"), Some(Bytes::from_static(b"b")));
+    let keys = ReadRange { table: 0, index: Some(0), from, to, read_at: Seqno(9) };
+    let fence = Op::Fence(WriteSet {
+        read_at: Seqno(9),
+        tables: vec![(TableId(2), 1)],
+        locks: vec![HeldLock { mode: LockMode::FenceN2, keys }],
+        ..WriteSet::default()
+    });
+    let fence_bytes =
+        [&[2, 26, 9, 1, 2, 1, 0, 0, 0][..], &[1, 13, 0, 1, 1, b'a', 1, 1, b'b', 0], &[0]].concat();
+
+    let drop =
+        Op::Drop(Drop { name: "t".into(), if_exists: true, along: vec![], unchecked: false, view: false });
+    let locks = NamedLocks { names: vec!["m".into()], held_at: Seqno(9) };
+    let drop_bytes = [&[2, 3, 1, b't', 1, 0, 0, 0][..], &[9, 1, 1, b'm']].concat();
+
+    for (op, locks, bytes) in [(fence, NamedLocks::default(), fence_bytes), (drop, locks, drop_bytes)] {
+        assert_eq!(op.encode_with_locks(&locks), bytes);
+        assert_eq!(Op::decode_with_locks(&bytes.into()), Ok((op, locks)));
+    }
+}

@@ -171,7 +171,8 @@ impl Txn {
         if self.isolation != Isolation::ReadCommitted {
             return;
         }
-        for searched in searches {
+        // A unique value that was found has its lock at each level.
+        for searched in searches.iter().filter(|it| it.space.1.is_none() || it.mode == LockMode::Gap) {
             let info = Arc::clone(&self.tables[&searched.space.0].info);
             self.certify_since(
                 &info,
