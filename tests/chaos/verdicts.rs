@@ -87,7 +87,6 @@ fn each_known_difference_of_the_imitations_makes_the_verdict_unknown() {
         "SELECT n FROM t FOR UPDATE SKIP LOCKED",
         dirty,
         "SET tx_isolation = 'READ-UNCOMMITTED'",
-        "BEGIN; SAVEPOINT s; DELETE FROM t; ROLLBACK TO s; COMMIT",
         "DO GET_LOCK('x', 0), GET_LOCK('y', 0), RELEASE_ALL_LOCKS()",
     ];
     for step in of_steps {

@@ -184,8 +184,8 @@ impl Script {
     }
 
     /// Called when an action has failed. `Ok` means that the script goes on: to drop a table that it could not fill,
-    /// or with a procedure's handler, unless the error `ends_call`.
-    pub fn recover(&mut self, error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
+    /// or with a procedure's handler. `is_innodbs` tells whether InnoDB would have given the error too.
+    pub fn recover(&mut self, error: Error, is_innodbs: bool, vars: &mut Vars) -> Result<(), Error> {
         let mut rest = std::mem::take(&mut self.actions);
         (self.quiet, self.sets_row_count, self.is_unlocking) = (false, false, false);
         rest.retain(|action| matches!(action, Action::Script(Control::Unlock(_))));
@@ -200,10 +200,14 @@ impl Script {
 
         let Some((mut interpreter, true)) = self.call.take() else { return Err(error) };
         interpreter.exchange(vars);
-        if ends_call || hangs_up(&error) || error.code().0 == 1317 {
+        if hangs_up(&error) || error.code().0 == 1317 {
             return Err(error);
         }
-        interpreter.failed(error, vars)?;
+        if is_innodbs {
+            interpreter.failed(error, vars)?
+        } else {
+            interpreter.refused(error, vars)?
+        }
         self.call = Some((interpreter, false));
         Ok(())
     }

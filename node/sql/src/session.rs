@@ -399,7 +399,7 @@ impl Session {
 
                     let asks_for_retry = error.retry();
                     let error = job.after_implicit_commit(error);
-                    let Err(error) = job.recover(error, !is_innodbs && !ctx.galera, &mut self.vars) else {
+                    let Err(error) = job.recover(error, is_innodbs || ctx.galera, &mut self.vars) else {
                         continue;
                     };
                     let error = if asks_for_retry { job.after_partial_effect(error) } else { error };

@@ -93,6 +93,7 @@ pub struct Txn {
     /// `None` unless the caller has asked for this list.
     accesses: Option<Box<AccessList>>,
     wait_points: Vec<WaitPoint>,
+    has_passed_all: bool,
     /// True if it takes MySQL's locks where those differ from MariaDB's. Only `plait test` sets it.
     pub locks_as_mysql: bool,
     inserted_keys: Vec<imitated::InsertedKey>,
@@ -198,6 +199,7 @@ impl Txn {
             definitions: Default::default(),
             accesses: None,
             wait_points: Vec::new(),
+            has_passed_all: false,
             locks_as_mysql: false,
             inserted_keys: Vec::new(),
             is_firm: false,

@@ -35,7 +35,7 @@ impl Draft {
     }
 
     fn push_step(&mut self, prefix: &str, step: &Step, expected: &Expected) {
-        self.0.push((Some(step.place.line).filter(|_| !step.is_quit()), format!("{prefix}{step}")));
+        self.0.push(((!step.is_quit()).then_some(step.place.line), format!("{prefix}{step}")));
         if expected.is_given() {
             self.push(expected.text());
         }

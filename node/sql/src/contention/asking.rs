@@ -79,7 +79,6 @@ impl Session {
             !txn.has_statement_written()
                 && searches.iter().all(|it| was_asked(&earlier.question.searches, it, has_found_rows))
         };
-        let since = ctx.now.mono;
         match earlier.filter(is_answered) {
             Some(earlier) if earlier.silent.is_empty() => {
                 return self.conclude(job, working, outcome, store, ctx);
@@ -87,14 +86,8 @@ impl Session {
             Some(mut earlier) => {
                 earlier.question.searches = searches;
                 local.queues.inquiries.resume(ctx.connection, earlier);
-                return self.waited_for_answers(
-                    job,
-                    working,
-                    Unanswered { outcome, since },
-                    store,
-                    local,
-                    ctx,
-                );
+                let unanswered = Unanswered { outcome, since: ctx.now.mono };
+                return self.waited_for_answers(job, working, unanswered, store, local, ctx);
             }
             None => {}
         }
@@ -117,7 +110,7 @@ impl Session {
             ..Question::default()
         };
         local.queues.inquiries.ask(ctx.now.mono, ctx.connection, question);
-        self.waited_for_answers(job, working, Unanswered { outcome, since }, store, local, ctx)
+        self.waited_for_answers(job, working, Unanswered { outcome, since: ctx.now.mono }, store, local, ctx)
     }
 
     pub(crate) fn waited_for_answers(

@@ -75,15 +75,19 @@ impl Session {
         if !is_planted {
             txn.record_locks(store, local.held.budget().part(LOCKS_PARTS));
         }
-        let goes_on_after_wait = ctx.galera && txn.isolation() == Isolation::ReadCommitted;
+        let is_read_committed = txn.isolation() == Isolation::ReadCommitted;
         let watched = self.vars.watch_requests(txn, turn, local);
         let requests = txn.take_requests();
+        let passes_row = |it: &LockRequest| matches!(it.wanted, Wanted::Key { keep: false, .. });
+        let goes_on_after_wait =
+            is_read_committed && (ctx.galera || requests.as_slice().iter().any(passes_row));
         let asked = if goes_on_after_wait { requests.as_slice().to_vec() } else { Vec::new() };
         let has_requests = requests.len() > 0;
         let kept = |request| if rows.is_some() { without_gaps(request) } else { Some(request) };
         let taken = local.queues.take(me, requests.filter_map(kept));
         if taken.is_ok() {
             txn.note_inserts(store, &watched);
+            working.has_passed_all |= is_done;
         }
         txn.may_lack_waits |= has_requests && txn.tables_used().any(|(id, _)| local.queues.is_incomplete(id));
 

@@ -16,6 +16,7 @@ pub(super) struct Raised {
     /// The number, the state and the text.
     pub error: Error,
     level: &'static str,
+    is_for_retry: bool,
 }
 
 /// A warning has the SQLSTATE of the error with its number.
@@ -40,12 +41,21 @@ fn state_of(code: u16) -> &'static str {
 
 impl Raised {
     pub fn of_error(error: Error) -> Raised {
-        Raised { error, level: ERROR }
+        Raised { error, level: ERROR, is_for_retry: false }
     }
 
     pub fn of_warning(Warning { level, code, message }: &Warning) -> Raised {
         let level = if *level == ERROR { WARNING } else { level };
-        Raised { error: Error::Sql { code: *code, state: state_of(*code), message: message.clone() }, level }
+        Raised {
+            error: Error::Sql { code: *code, state: state_of(*code), message: message.clone() },
+            level,
+            is_for_retry: false,
+        }
+    }
+
+    /// An error that InnoDB might not have given. Only a handler that is written for a retry takes it.
+    pub fn for_retry(error: Error) -> Raised {
+        Raised { is_for_retry: true, ..Raised::of_error(error) }
     }
 
     /// The condition of `SIGNAL SQLSTATE`.
@@ -58,6 +68,7 @@ impl Raised {
         Raised {
             error: Error::Sql { code, state, message: format!("Unhandled user-defined {what} condition") },
             level,
+            is_for_retry: false,
         }
     }
 
@@ -97,7 +108,10 @@ impl Raised {
     /// condition, and then the first declaration.
     pub fn handler(&self, handlers: &[Handler], instruction: usize) -> Option<usize> {
         let rank = |(at, handler): (usize, &Handler)| {
-            let distance = handler.conditions.iter().filter_map(|it| self.distance(it)).min()?;
+            let is_retry =
+                |it: &&Condition| handler.exits && matches!(it, Condition::Code(_) | Condition::State(_));
+            let conditions = handler.conditions.iter().filter(|it| !self.is_for_retry || is_retry(it));
+            let distance = conditions.filter_map(|it| self.distance(it)).min()?;
             handler.covers.contains(&instruction).then_some((Reverse(handler.covers.start), distance, at))
         };
         handlers.iter().enumerate().filter_map(rank).min().map(|(.., at)| at)

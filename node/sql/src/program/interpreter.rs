@@ -434,6 +434,11 @@ impl Interpreter {
         self.raise(Raised::of_error(error), vars)
     }
 
+    /// The same for an error that InnoDB might not have given. It ends the CALL, unless an EXIT handler names it.
+    pub fn refused(&mut self, error: Error, vars: &mut Vars) -> Result<(), Error> {
+        self.raise(Raised::for_retry(error), vars)
+    }
+
     /// Goes to the handler for a condition. Without one, an error is returned, and after a warning the program goes on.
     fn raise(&mut self, raised: Raised, vars: &mut Vars) -> Result<(), Error> {
         match raised.warning() {

@@ -136,10 +136,10 @@ impl Job {
     }
 
     /// Lets a script deal with an error. `Ok` means that the request goes on.
-    pub(super) fn recover(&mut self, error: Error, ends_call: bool, vars: &mut Vars) -> Result<(), Error> {
+    pub(super) fn recover(&mut self, error: Error, is_innodbs: bool, vars: &mut Vars) -> Result<(), Error> {
         match &mut self.plan {
             Plan::One(_) => Err(error),
-            Plan::Sql(script) => script.recover(error, ends_call, vars),
+            Plan::Sql(script) => script.recover(error, is_innodbs, vars),
         }
     }
 

@@ -46,6 +46,8 @@ pub(crate) struct Working {
     pub(crate) before: SavedState,
     pub(crate) waits_for: WaitsFor,
     pub(crate) wait_points: Vec<WaitPoint>,
+    /// True if an attempt has got all its locks on this node.
+    pub(crate) has_passed_all: bool,
     pub(crate) asked: Asked,
 }
 
@@ -99,6 +101,7 @@ impl Working {
             before,
             waits_for,
             wait_points: Vec::new(),
+            has_passed_all: false,
             asked: Asked::default(),
         })
     }
@@ -386,7 +389,7 @@ impl Session {
         // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         txn.lists_locks = !matches!(working.work, Work::Named(_));
         txn.list_all_rows(local.queues.cluster.has_queued_tables());
-        txn.resume_after(&working.wait_points);
+        txn.resume_after(&working.wait_points, working.has_passed_all);
         txn.locks_as_mysql = self.vars.client.steering.imitation.is_some_and(|it| it.is_mysql);
         if self.vars.client.draws.is_some() {
             txn.list_accesses();

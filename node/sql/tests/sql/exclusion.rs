@@ -207,6 +207,7 @@ fn locks_enter_the_log_only_once_all_nodes_know_them() {
 fn a_foreign_keys_lock_of_rules_6_still_passes_an_update_of_its_parent() {
     for (named, commits) in [(LockMode::Parent, true), (LockMode::Shared, false)] {
         let mut cluster = Cluster::new(Settings::default());
+        cluster.order(Op::Edit(Versions::BUILD.first_agreement()).encode());
         let (mut child, mut parent) = (cluster.session(1), cluster.session(2));
         for text in [
             "CREATE TABLE p (id INT PRIMARY KEY, n INT)",
@@ -229,6 +230,7 @@ fn a_foreign_keys_lock_of_rules_6_still_passes_an_update_of_its_parent() {
 #[test]
 fn many_locks_leave_few_marks_and_a_purge_frees_them() {
     let mut stage = stage_with_tables(1000);
+    stage.command("no questions");
     let rows: Vec<String> = (0..20_000).map(|id| format!("({id}, {id}, {}, 1)", id % 2)).collect();
     answer(&mut stage, &format!("s> INSERT INTO event VALUES {}", rows.join(", ")));
 

@@ -190,7 +190,9 @@ fn a_snapshot_does_not_move_past_a_write_to_a_row_that_was_written() {
 fn a_snapshot_does_not_move_past_an_answer() {
     let sql = |text: &str| Request::Sql { text: text.to_owned(), multi: true };
     let absent = || Request::Run(vec![update("t", 9, 1), delete("t", 9)]);
-    let taken_back = sql("SAVEPOINT s; UPDATE shop.t SET v = v + 1 WHERE id = 1; ROLLBACK TO SAVEPOINT s");
+    let taken_back = sql(
+        "DELETE FROM shop.t WHERE id = 8; SAVEPOINT s; UPDATE shop.t SET v = v + 1 WHERE id = 1; ROLLBACK TO SAVEPOINT s",
+    );
     let failed = sql("UPDATE shop.t SET v = v * 1000000000000000000 WHERE id = 1");
     for (told, meanwhile) in
         [(absent(), insert("t", 9, 9)), (taken_back, delete("t", 1)), (failed, delete("t", 1))]

@@ -477,7 +477,7 @@ impl Txn {
                     self.locking_for(of_gaps, |txn| txn.lock_searched(scan, gap, None, rules.mode));
                 }
 
-                if *keep || self.passed_at(space, key, scan.backwards).is_none() {
+                if *keep || !self.has_passed(space, key, scan.backwards) {
                     let of_row = self.purpose.filter(|_| *keep);
                     self.locking_for(of_row, |txn| txn.lock_entry(scan, entry, rules.mode, *keep));
                 }
