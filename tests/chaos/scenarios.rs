@@ -126,8 +126,10 @@ fn the_verdict_has_a_row_for_each_server_and_the_worst_or_the_named_one_decides(
 #[test]
 #[cfg(feature = "zoo")]
 fn exploring_finds_the_double_sale_if_locks_are_not_certified() {
-    let folder =
-        Folder::with("seat", &[("seat.plait", include_str!("../scenarios/locking/last-seat.plait"))]);
+    // Without the waits between nodes, only certification keeps the buyers apart.
+    let text = include_str!("../scenarios/locking/last-seat.plait");
+    let text = text.replace("--like plait", "--like plait --set limits.row_queues=off");
+    let folder = Folder::with("seat", &[("seat.plait", &text)]);
 
     let found = folder.test("--explore --bug LockLeavesNoMark seat.plait", 1).out;
     assert!(found.contains("gets (2), and must get no rows"), "{found}");
