@@ -25,6 +25,8 @@ fn a_crash_doubles_a_job_unless_it_is_one_transaction() {
     lanes.dedup();
     assert_eq!(lanes, ["1 command", "2 worker 1", "3 worker 1"]);
 
+    // As on InnoDB, a repeated order waits for the DELETE of its job, and is then a new job.
+    std::fs::write(cluster.home.join("plait-sweep.accepted"), "ignore fault double-click\n").unwrap();
     let swept = verdict(&sweep(&cluster, "enqueue", &["--worker", &program("atomic-worker")]), 0);
     assert!(failures(&swept, "sound").contains("crash"));
     assert!(!swept["recorded"].to_string().contains("accounts"), "the heartbeat is background");

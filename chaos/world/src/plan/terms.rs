@@ -36,13 +36,15 @@ fn electing_again(mut plan: Plan) -> Plan {
     let draws = &mut Draws::new(plan.seed, "plan.terms", 0);
     plan.disk.sync_us = draws.between(SYNC_US.0, 2 * SYNC_US.0);
     plan.limits.commit_timeout_ms = LimitsPlan::plain().commit_timeout_ms;
+    // Its clients go on proposing until then: its lease lasts, and they wait for no other node.
+    (plan.limits.lease_ms, plan.limits.row_queues) = (600, Some(false));
 
     let audit = plan.loads.pop().expect("each plan has an audit");
     let bank = LoadPlan {
         kind: "bank".to_owned(),
         clients: 60,
         keys: 200,
-        pause_us: 1_000_000,
+        pause_us: 400_000,
         script_per_mille: 1000,
         read_per_mille: 0,
         ..audit.clone()

@@ -7,6 +7,7 @@
 
 use super::inquiries::{Inquiry, Question, Stage};
 use super::retry::not_waiting;
+use super::starving::Starving;
 use crate::local::Local;
 use crate::session::work::{WaitsFor, Working, order};
 use crate::session::{Context, Flow, Job, Phase, Progress, Session};
@@ -95,7 +96,9 @@ impl Session {
         let Asked { count, first_at } = &mut working.asked;
         let is_exhausted =
             *count >= rare::size("questions", QUESTIONS_MAX) || *count > 0 && working.spent > SPENT_MAX;
-        if is_exhausted || !store.acts_as_one_server() || local.queues.inquiries.is_off {
+        // Those in its way may be waiting for the tables of a statement that has starved.
+        let may_wait = !local.queues.inquiries.is_off && !matches!(job.starving, Starving::Holding);
+        if is_exhausted || !may_wait || !store.acts_as_one_server() {
             rare::mark(Site::SearchCertified);
             txn.certify_searches(&searches);
             return self.conclude(job, working, outcome, store, ctx);

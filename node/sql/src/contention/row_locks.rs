@@ -384,6 +384,14 @@ impl RowLockTable {
             || self.cluster.is_taken(me, table, key)
     }
 
+    /// Gives up the lock that an earlier attempt of the statement has taken on a row which it now skips.
+    pub(crate) fn skip(&mut self, me: u64, table: TableId, key: &[u8]) {
+        if self.granted.drop_new_key(me, (table, None), &key.into()) {
+            self.questions.touch(me, false);
+            self.call_free();
+        }
+    }
+
     /// The sessions whose locks are in the way of Galera's applier.
     pub fn holders(&self, lock: &ApplierLock) -> Vec<u64> {
         // The node's own session has this number, and locks no client's rows.

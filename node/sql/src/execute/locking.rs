@@ -120,6 +120,7 @@ impl Cx<'_, '_> {
         let (locking, env) = (plan.lock.expect("only a clause skips").locking, &mut *self.env);
         let mode = locking.mode().unwrap_or(LockMode::Exclusive);
         if env.local.queues.is_taken(env.ctx.connection, plan.table.info.id, key, mode) {
+            env.local.queues.skip(env.ctx.connection, plan.table.info.id, key);
             return Ok(false);
         }
         env.txn.take(env.store, &plan.table.info, key, locking)?;

@@ -130,6 +130,7 @@ impl Txn {
     pub fn begin_again(&mut self) {
         let (savepoints, accesses) = (std::mem::take(&mut self.savepoints), self.accesses.take());
         *self = Txn { savepoints, accesses, ..Txn::new(self.isolation) };
+        self.unlocked.has_read_catalogue |= zoo::on(Bug::SnapshotStuckBeforeLock);
     }
 
     /// Removes the named savepoint and all later savepoints. No writes are undone.

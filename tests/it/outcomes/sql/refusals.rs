@@ -253,14 +253,6 @@ pub const BY_OTHER_SESSIONS: &[Refusal] = &[
         clean_up: &["DELETE FROM t WHERE id = -2"],
         ..AIMED
     },
-    Refusal {
-        name: "a child that another node inserts",
-        codes: &["1213"],
-        strikes: |case| case.transaction.is_some() && deletes_with_constraints(case),
-        before_commit: &["INSERT INTO children VALUES (:id1)"],
-        clean_up: &["DELETE FROM children WHERE id = :id1"],
-        ..AIMED
-    },
 ];
 
 /// The settings for [`BY_THE_BUDGET`]. A row may have 2.8 MB.

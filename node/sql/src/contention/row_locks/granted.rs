@@ -280,6 +280,21 @@ impl Granted {
         holder.statement = holder.statement.min(holder.inserts.len());
     }
 
+    /// Removes the session's lock on a key, if its current statement has taken it. Returns whether there was one.
+    pub fn drop_new_key(&mut self, me: u64, space: KeySpace, key: &Key) -> bool {
+        let Some(holder) = self.holders.get_mut(&me) else { return false };
+        let is_new =
+            |mode: &LockMode| self.keys.get(&(space, key.clone(), me, *mode)) == Some(&holder.number);
+        let Some(mode) = [LockMode::Exclusive, LockMode::Shared].into_iter().find(is_new) else {
+            return false;
+        };
+
+        self.keys.remove(&(space, key.clone(), me, mode));
+        let at = holder.keys.iter().rposition(|it| (it.0, &it.1, it.2) == (space, key, mode));
+        holder.keys.remove(at.expect("a holder lists its keys"));
+        true
+    }
+
     /// `savepoint` is the number of the last savepoint before the statement.
     pub fn end_statement(&mut self, me: u64, savepoint: u64) {
         let Some(holder) = self.holders.get_mut(&me) else { return };
