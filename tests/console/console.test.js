@@ -250,7 +250,7 @@ test("a table, a row, a key and a file with the name of a script stay text, also
   await press("Run A");
   await shows("#session-A td", MARKUP);
   await shows("#session-A .answer:last-child", "SET n = 1 ✓");
-  await cluster.json("sql", "n3", "-e", `UPDATE ${name} SET n = 2`);
+  await cluster.json("sql", "n3", "-e", `UPDATE ${name} SET n = 2 WHERE ${name} = '${MARKUP}'`);
   await press("Commit A");
   await shows("#refused", "1 row of <script>alert(1)</script>");
 

@@ -7,11 +7,11 @@ const ANSWERS_KEPT = 60;
 
 /** @param {string} who @returns {string} */
 export const example = (who) => `CREATE TABLE IF NOT EXISTS plait_seats
-  (id INT PRIMARY KEY, owner TEXT);
-INSERT IGNORE INTO plait_seats VALUES (1, '');
+  (id INT PRIMARY KEY, owner TEXT)
+  SELECT 1 AS id, '' AS owner;
 BEGIN;
 SELECT * FROM plait_seats;
-UPDATE plait_seats SET owner = CONCAT('${who} ', NOW());`;
+UPDATE plait_seats SET owner = CONCAT('${who} ', NOW()) WHERE id = 1;`;
 
 /** @param {SqlAnswer} answer @returns {HTMLElement} */
 export function answerElement(answer) {
