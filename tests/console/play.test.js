@@ -227,7 +227,7 @@ test("a link replays to the same state on each host, and a branch leaves the old
   await done(press("Drop this message"));
   await shows("#message small", "lost");
   await press("Play");
-  await shows("#session-A .transcript", "UPDATE plait_seats SET owner = CONCAT('Ada ', NOW()) ✓");
+  await shows("#session-A .transcript", "UPDATE plait_seats SET owner = CONCAT('Ada ', NOW()) WHERE id = 1 ✓");
   const [link, last] = [await copiedLink(), await state()];
   for (const tab of ["Explanations", "Events", "Actions"]) await press(tab).then(() => assertReadable(page, `play-${tab.toLowerCase()}`));
   for (const host of HOSTS.toReversed()) {

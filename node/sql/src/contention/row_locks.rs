@@ -230,6 +230,7 @@ impl RowLockTable {
             return RowLock::Waits;
         }
         self.counters.deadlocks += 1;
+        self.losers.extend(holder.map(|holder| (me, (holder, false))));
         self.awaiting.remove(&me);
         RowLock::Deadlock
     }
@@ -249,7 +250,8 @@ impl RowLockTable {
         while let Some(cycle) = self.cycle(me) {
             self.counters.deadlocks += 1;
             // The holder of a table would keep it, even if it lost.
-            if let Some(victim) = cycle.iter().copied().find(|it| self.table_holder(*it).is_some()) {
+            if let Some((victim, holder)) = cycle.iter().find_map(|it| Some((*it, self.table_holder(*it)?))) {
+                self.losers.insert(victim, (holder, false));
                 self.awaiting.insert(victim, Awaited::Deadlock);
                 self.called.push(victim);
                 continue;
