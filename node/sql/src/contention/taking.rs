@@ -97,8 +97,11 @@ impl Session {
             (listed.connection, listed.is_read_only) = (self.vars.connection(ctx), self.vars.read_only);
             let before = listed.rows_written;
             listed.follow(txn);
-            if taken.is_err() {
-                listed.rows_written = before;
+            if let Err(needed) = &taken {
+                // InnoDB has changed the row before it waits to insert an entry of a secondary index.
+                let ((_, index), _, mode) = needed.lock();
+                let is_begun = index.is_some() && mode == LockMode::Insert;
+                listed.rows_written = listed.rows_written.min(before + u64::from(is_begun));
             }
             if matches!(turn, Turn::Yield | Turn::Part) || taken.is_err() {
                 listed.runs(request);
