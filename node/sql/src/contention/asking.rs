@@ -16,13 +16,12 @@ use plait_base::{Mono, Wall};
 use plait_store::txn::Searched;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, LockMode, Store, Verdict};
-use std::time::Duration;
 
 /// A statement asks again after each wait, until it has asked so often or has spent so many units of work.
 const QUESTIONS_MAX: usize = 8;
 const SPENT_MAX: u64 = 20_000;
-/// The first answers may take so long even if the statement waits for no lock.
-const ANSWERS_WAIT: Duration = Duration::from_secs(5);
+/// Even if the statement waits for no lock, the first answers may take so many times the patience with a silent node.
+const ANSWERS_PATIENCES: u32 = 16;
 
 pub(super) const OTHER_NODE: &str = "another transaction of the cluster, for a row,";
 
@@ -127,7 +126,8 @@ impl Session {
     ) -> Flow {
         let inquiry = local.queues.inquiries.of(ctx.connection).expect("the statement has asked");
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
-        let due = unanswered.since + ANSWERS_WAIT;
+        let wait = local.queues.inquiries.patience * ANSWERS_PATIENCES;
+        let due = unanswered.since + wait;
 
         let error = match inquiry.stage {
             Stage::Asking if inquiry.has_ended() => {
@@ -143,10 +143,9 @@ impl Session {
                 job.phase = Phase::Work(working);
                 return Flow::Return(Progress::Wait(due));
             }
-            Stage::Asking => Error::TimedOut {
-                what: "the commits of the other nodes",
-                waited_ms: ANSWERS_WAIT.as_millis() as u64,
-            },
+            Stage::Asking => {
+                Error::TimedOut { what: "the commits of the other nodes", waited_ms: wait.as_millis() as u64 }
+            }
             _ if working.work.is_nowait() => not_waiting(),
             _ => {
                 rare::mark(Site::OtherNodeAwaited);

@@ -96,6 +96,10 @@ impl SessionState {
         if needs_one && !self.autocommit {
             self.open.get_or_insert(Transaction::new(self.mode));
         }
+        if let Some(open) = &mut self.open {
+            open.is_touched |=
+                !matches!(command, Command::Savepoint(_) | Command::RollbackTo(_) | Command::Release(_));
+        }
     }
 
     fn savepoint(&self, name: u64) -> Option<usize> {
@@ -141,7 +145,7 @@ impl SessionState {
                     open.savepoints.push(Savepoint {
                         name,
                         statements: open.statements.len(),
-                        is_early: open.oldest.is_none(),
+                        is_early: !open.is_touched && open.oldest.is_none(),
                         temporary: open.temporary.clone(),
                     });
                 }
@@ -152,7 +156,7 @@ impl SessionState {
                 open.temporary.clone_from(&open.savepoints[at].temporary);
                 open.savepoints.truncate(at + 1);
                 if open.savepoints[at].is_early && open.mode.isolation != Isolation::Serializable {
-                    (open.oldest, open.plain_reads, open.first_read) = (None, 0, 0);
+                    (open.is_touched, open.oldest, open.plain_reads, open.first_read) = (false, None, 0, 0);
                 }
             }
             Command::Release(name) => {

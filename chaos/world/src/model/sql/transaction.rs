@@ -33,6 +33,8 @@ pub struct Transaction {
     pub mode: Mode,
     /// The newest state that was acknowledged when it could first take a snapshot.
     pub oldest: Option<usize>,
+    /// True once it has sent anything but the commands of savepoints.
+    pub is_touched: bool,
     /// The number of plain reads that it has sent, and the newest state that was acknowledged before the first one.
     pub plain_reads: u32,
     pub first_read: usize,
@@ -143,6 +145,7 @@ impl Transaction {
         Transaction {
             mode,
             oldest: None,
+            is_touched: false,
             plain_reads: 0,
             first_read: 0,
             statements: Vec::new(),
