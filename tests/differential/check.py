@@ -43,6 +43,13 @@ ORDERS = {Place.ONE_NODE: 6, Place.THREE_NODES: 14}
 # The smallest share of the runs in which all sessions must commit. It applies from this number of seeds on.
 COMPLETE_SHARES_MIN = {Place.ONE_NODE: 0.8, Place.THREE_NODES: 0.45}
 SEEDS_FOR_SHARES = 200
+# In two ways, Plait differs from MariaDB but not from every InnoDB. Each has the change of the SQL that makes MariaDB agree.
+OTHER_INNODBS = {
+    "without error 1020 for a newer row that does not match": ("snapshot_isolation = ON", "snapshot_isolation = OFF"),
+    "without a covering index": ("COUNT(*)", "COUNT(v)"),
+}
+# Those changes would also excuse lost updates, so only one scenario in so many may need them, and none of the record.
+SEEDS_FOR_EACH_EXCUSE = 400
 NEAREST = 3
 ORDERS_IN_SHRINKING = 35
 
@@ -107,6 +114,14 @@ def wrong_runs(runs: list[Run], allowed: list[str]) -> list[Run]:
     return [run for run in runs if run.outcome is None or outcome_digest(run.outcome) not in allowed]
 
 
+def excuse(scenario: Scenario, wrong: list[Run], real: RealOutcomes) -> str | None:
+    """The kind of InnoDB that has the outcomes of all these runs."""
+    for kind, change in OTHER_INNODBS.items():
+        if not wrong_runs(wrong, real.digests(scenario.reworded(*change))):
+            return kind
+    return None
+
+
 def shrink(outline: Outline, run: Run, simulator: Simulator, real: RealOutcomes) -> tuple[Outline, Run]:
     """Leaves out parts as long as some run is wrong."""
     for simpler in outline.simpler():
@@ -160,6 +175,7 @@ def check(seeds: Sequence[int] | None, explained_max: int, simulator: Simulator,
     record = {} if seeds else read_record()
     seeds = seeds or RECORDED_SEEDS
     failures: dict[int, Run] = {}
+    excuses_left = 0 if record else len(seeds) // SEEDS_FOR_EACH_EXCUSE
     counted: Counter[Place] = Counter()
     complete: Counter[Place] = Counter()
 
@@ -170,7 +186,11 @@ def check(seeds: Sequence[int] | None, explained_max: int, simulator: Simulator,
         counted.update(run.place for run in runs)
         complete.update(run.place for run in runs if run.is_complete)
 
-        if wrong := wrong_runs(runs, record.get(seed) or real.digests(scenario)):
+        wrong = wrong_runs(runs, record.get(seed) or real.digests(scenario))
+        if wrong and excuses_left and (kind := excuse(scenario, wrong, real)):
+            excuses_left -= 1
+            print(f"seed {seed} agrees only with a MariaDB {kind}", flush=True)
+        elif wrong:
             failures[seed] = wrong[0]
             print(f"seed {seed} fails on {wrong[0].place.value}: {outline.features()}", flush=True)
 

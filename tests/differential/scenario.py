@@ -2,10 +2,12 @@
 
 import hashlib
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 # For each session, the answers of its committed steps. The rows of each table at the end follow under the table's name.
 Outcome = dict[str, list[str]]
+# If the table of a view is missing, MariaDB gives either error, depending on where the view is used.
+SAME_ERRORS = {1356: 1146}
 
 
 def digest(text: str, length: int) -> str:
@@ -26,7 +28,7 @@ class Answer:
 
     def text(self, has_count: bool = False) -> str:
         if self.error is not None:
-            return f"error {self.error}"
+            return f"error {SAME_ERRORS.get(self.error, self.error)}"
         return f"ok {self.affected}" if has_count else " ".join(sorted(self.rows)) or "ok"
 
 
@@ -81,6 +83,16 @@ class Scenario:
             lines.append(f"{session.name}> {'; '.join(session.prelude)}")
             lines += [f"{session.name}> {step.text()}" for step in session.steps]
         return "\n".join(lines) + "\n"
+
+    def reworded(self, old: str, new: str) -> "Scenario":
+        def each(texts: tuple[str, ...]) -> tuple[str, ...]:
+            return tuple(text.replace(old, new) for text in texts)
+
+        def session(it: Session) -> Session:
+            steps = tuple(replace(step, statements=each(step.statements)) for step in it.steps)
+            return Session(it.name, each(it.prelude), steps)
+
+        return replace(self, definitions=each(self.definitions), sessions=tuple(map(session, self.sessions)))
 
     def digest(self) -> str:
         return digest(self.text(), 12)
