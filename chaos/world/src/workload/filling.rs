@@ -15,6 +15,8 @@ const DEFAULT_BYTES: usize = 500;
 pub const MEMORY_BYTES: u64 = 23_900;
 /// The nodes have agreed on the limit by this time, and no fault has begun.
 const AGREED_NS: u64 = 2_000_000_000;
+/// From then on the clients only delete, so that the checks at the end have room for their own writes.
+const EMPTYING_NS: u64 = 29_000_000_000;
 
 #[derive(Default)]
 pub struct Filling {
@@ -61,7 +63,7 @@ impl Workload for Filling {
     }
 
     fn next(&mut self, at: At, judge: &Judge, draws: &mut Draws) -> Task<Op> {
-        let op = match draws.below(4) {
+        let op = match if judge.now_ns < EMPTYING_NS { draws.below(4) } else { 0 } {
             _ if judge.now_ns < AGREED_NS => Op::Look,
             0 => match self.doubtful.pop_first() {
                 Some(id) => Op::Delete { id, is_there: false },

@@ -16,8 +16,10 @@ use plait_base::{Mono, Wall};
 use plait_store::txn::Searched;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Error, LockMode, Store, Verdict};
+use std::time::Duration;
 
-/// A statement asks again after each wait, until it has asked so often or has spent so many units of work.
+/// A statement asks again after each wait, until it has asked so often or has spent so many units of work. New
+/// transactions can overtake it each time, so it also stops after two questions that have taken two leases.
 const QUESTIONS_MAX: usize = 8;
 const SPENT_MAX: u64 = 20_000;
 /// Even if the statement waits for no lock, the first answers may take so many times the patience with a silent node.
@@ -93,8 +95,10 @@ impl Session {
         }
 
         let Asked { count, first_at } = &mut working.asked;
-        let is_exhausted =
-            *count >= rare::size("questions", QUESTIONS_MAX) || *count > 0 && working.spent > SPENT_MAX;
+        let waited = Duration::from_micros(first_at.map_or(0, |at| ctx.now.wall.0.abs_diff(at.0)));
+        let is_exhausted = *count >= rare::size("questions", QUESTIONS_MAX)
+            || *count > 0 && working.spent > SPENT_MAX
+            || *count > 1 && waited > 2 * local.queues.inquiries.patience;
         // Those in its way may be waiting for the tables of a statement that has starved.
         let may_wait = !local.queues.inquiries.is_off && !matches!(job.starving, Starving::Holding);
         if is_exhausted || !may_wait || !store.acts_as_one_server() {

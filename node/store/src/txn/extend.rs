@@ -148,7 +148,14 @@ impl Txn {
         // The work for the locks is at most that of the statements which have taken them.
         let locks_stand = set.locks.iter().all(|lock| {
             let budget = &mut { u32::MAX };
-            store.certify_locked_rows(&set, lock, lock.mode, &mut None, origin, budget) == Some(Ok(()))
+            // Once locks on unique values are joined, only a mark shows that one of the values has left its index.
+            let verdict = match (lock.keys.index, lock.mode) {
+                (Some(_), LockMode::Shared) => {
+                    store.certify_lock(&set, lock, &mut Default::default(), origin, budget)
+                }
+                _ => store.certify_locked_rows(&set, lock, lock.mode, &mut None, origin, budget),
+            };
+            verdict == Some(Ok(()))
         });
 
         let moves = reads_stand && locks_stand || zoo::on(Bug::SnapshotMovesBlindly);
@@ -161,7 +168,7 @@ impl Txn {
     /// All that the transaction has read, written or locked in the tables that have changed since its snapshot `at`.
     /// `None` if one of its tables has another definition now, because it has already seen the old columns.
     fn all_reads(&self, store: &Store, at: Seqno) -> Option<WriteSet> {
-        let mut set = WriteSet::default();
+        let mut set = WriteSet { checks_marks: true, ..WriteSet::default() };
         let place = |set: &mut WriteSet, id: TableId| {
             let table = store.tables.get(&id).filter(|table| table.dropped.is_none())?;
             let version = table.info().schema_version;

@@ -138,7 +138,7 @@ impl RowLockTable {
     /// Returns whether a transaction of any node may be waiting for the row locks of a session.
     pub(crate) fn is_awaited(&self, session: u64) -> bool {
         self.questions.0.values().any(|open| open.holders.contains(&session))
-            || self.cluster.holds_rows(session)
+            || self.cluster.may_hold_rows(session)
             || self.waiting.keys().any(|other| self.awaited_by(*other).any(|holder| holder == session))
     }
 

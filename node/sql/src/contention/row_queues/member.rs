@@ -237,8 +237,9 @@ impl Member {
             .is_some_and(|claim| matches!(claim.state, State::Asking { .. } | State::Granted(_)))
     }
 
-    pub(in crate::contention) fn holds_rows(&self, session: u64) -> bool {
-        self.txns.get(&session).is_some_and(|claim| !claim.held.is_empty())
+    /// The leader may also have granted rows for a request that was given up.
+    pub(in crate::contention) fn may_hold_rows(&self, session: u64) -> bool {
+        self.txns.contains_key(&session)
     }
 
     /// True, once, if the session's request was refused.
