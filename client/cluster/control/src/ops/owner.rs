@@ -97,18 +97,23 @@ pub fn appoint(place: &Place, owner: Process, removal: Removal) -> Res<Child> {
     let earlier = Ownership::read(place).filter(|earlier| earlier.owner == owner);
     let removal = earlier.map_or(removal, |earlier| earlier.removal.max(removal));
     place.make()?;
-    home::replace(
-        &Ownership::path(place),
-        &serde_json::to_string(&Ownership { owner, removal }).expect("it is JSON"),
-    )?;
 
     let plait = sibling("plait")?;
     let mut reaper = Command::new(&plait);
     reaper.args(["reap", "--name", &place.name, "--data-dir"]).arg(&place.home);
     Mark::of_run(&place.home).withhold(&mut reaper);
-    reaper.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).current_dir("/");
+    reaper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).current_dir("/");
     process::in_new_session(&mut reaper);
-    reaper.spawn().map_err(|e| Fail::unfit(format!("can't start {}", plait.display()), e.to_string()))
+    let mut reaper =
+        reaper.spawn().map_err(|e| Fail::unfit(format!("can't start {}", plait.display()), e.to_string()))?;
+
+    // The reaper comes first, so that no kill leaves an owner without one. It begins when its input ends.
+    home::replace(
+        &Ownership::path(place),
+        &serde_json::to_string(&Ownership { owner, removal }).expect("it is JSON"),
+    )?;
+    drop(reaper.stdin.take());
+    Ok(reaper)
 }
 
 /// Chooses the place for a private cluster, in a temporary directory that does not exist yet.
@@ -132,6 +137,7 @@ pub async fn in_private_place<T>(ctx: &Context, work: impl AsyncFnOnce(&Context)
 
 /// The work of the reaper. It ends early if the cluster is wiped, or gets another owner.
 pub async fn watch(ctx: &Context) -> Res<()> {
+    let _has_ended = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
     let Some(own) = Ownership::read(&ctx.place) else { return Ok(()) };
     loop {
         let has_ended = tokio::time::timeout(LOOK_EVERY, own.owner.ended()).await.is_ok();
