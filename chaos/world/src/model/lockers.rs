@@ -16,13 +16,13 @@ use action::{Action, Form};
 use draw::{Generator, Step};
 use history::{History, RECEIPTS_READ};
 use locks::{Answer, ITEM};
-use plait_base::{Draws, Term};
+use plait_base::{Draws, Room, Seqno, Term};
 use plait_replica::reference::Reference;
 use plait_replica::{Reply, Request};
 use plait_sql::{Error, StepResult, Value};
 use plait_store::conflicts::LockMode;
-use plait_store::named;
-use std::collections::{BTreeMap, VecDeque};
+use plait_store::{Op, named};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const CLOSE_PER_MILLE: u64 = 300;
 /// Without a fault, no request waits for so long.
@@ -51,6 +51,8 @@ pub struct Lockers {
     generator: Generator,
     law: Law,
     are_nodes_asked: bool,
+    /// The operations with which searches have fenced a silent node. They refuse its writes although they are no transactions.
+    fences: BTreeSet<Seqno>,
     history: History,
     connections: BTreeMap<u64, Connection>,
     last_txn: i64,
@@ -116,6 +118,7 @@ impl Lockers {
         Lockers {
             generator: Generator::new(plan.seed),
             law,
+            fences: BTreeSet::new(),
             are_nodes_asked: plan.limits.row_queues != Some(false),
             history: History::default(),
             connections: BTreeMap::new(),
@@ -206,6 +209,7 @@ impl Lockers {
             (Step::Run(_) | Step::Undone(_), _) if ROW_ERRORS.contains(&code) => {
                 return self.ran(id, step, None, Some(error));
             }
+            (Step::Commit, Error::Conflict { winner, .. }) if self.fences.contains(winner) => {}
             // A statement that keeps losing locks its tables by itself, and a fault can take a named lock away.
             (Step::Commit, Error::Conflict { table, key, .. })
                 if self.law.are_waits_certain && !key.contains("LOCK TABLES") && table != named::TABLE =>
@@ -314,7 +318,12 @@ impl Model for Lockers {
         self.broken = std::mem::replace(&mut self.broken, Ok(())).and(self.law.closed(connection));
     }
 
-    fn committed(&mut self, _term: Term, _commits: &[Commit], _reference: &Reference) -> Result<(), String> {
+    fn committed(&mut self, _term: Term, commits: &[Commit], _reference: &Reference) -> Result<(), String> {
+        let fences = commits
+            .iter()
+            .filter(|it| it.op.id.room == Room::Store)
+            .filter(|it| matches!(Op::decode(&it.op.op), Ok(Op::Fence(_))));
+        self.fences.extend(fences.map(|it| it.op.seqno));
         Ok(())
     }
 }

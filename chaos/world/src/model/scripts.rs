@@ -170,7 +170,8 @@ impl Model for Scripts {
         let reply = reply.clone().into_sql();
         let found = summary(&reply, &database(id.connection));
         let is_excused = |error: &Error| match error.code().0 {
-            1047 | 1180 | 1205 => causes.outage,
+            // CREATE TABLE … SELECT can lose the lock on its new table.
+            1047 | 1180 | 1205 | 1317 => causes.outage,
             1105 => causes.outage || self.too_old.contains(&id),
             1114 => causes.low_disk,
             1213 => self.too_old.contains(&id),

@@ -99,11 +99,11 @@ impl Session {
         let is_exhausted = *count >= rare::size("questions", QUESTIONS_MAX)
             || *count > 0 && working.spent > SPENT_MAX
             || *count > 1 && waited > 2 * local.queues.inquiries.patience;
+        let others_ask = !local.queues.inquiries.is_off && store.acts_as_one_server();
         // Those in its way may be waiting for the tables of a statement that has starved.
-        let may_wait = !local.queues.inquiries.is_off && !matches!(job.starving, Starving::Holding);
-        if is_exhausted || !may_wait || !store.acts_as_one_server() {
+        if is_exhausted || !others_ask || matches!(job.starving, Starving::Holding) {
             rare::mark(Site::SearchCertified);
-            txn.certify_searches(&searches);
+            txn.certify_searches(&searches, others_ask);
             return self.conclude(job, working, outcome, store, ctx);
         }
 

@@ -167,18 +167,18 @@ impl Txn {
     }
 
     /// Lets certification cover searches about which no node was asked. Above READ COMMITTED their locks do that already.
-    pub fn certify_searches(&mut self, searches: &[Searched]) {
+    ///
+    /// If `others_ask`, one of them may have passed the statement while it was undone, and counts on being found by it. So the
+    /// searches then leave marks.
+    pub fn certify_searches(&mut self, searches: &[Searched], others_ask: bool) {
         if self.isolation != Isolation::ReadCommitted {
             return;
         }
         // A unique value that was found has its lock at each level.
         for searched in searches.iter().filter(|it| it.space.1.is_none() || it.mode == LockMode::Gap) {
             let info = Arc::clone(&self.tables[&searched.space.0].info);
-            self.certify_since(
-                &info,
-                LockedKeys::range(searched.space, Guard::Searched, &searched.keys),
-                self.current,
-            );
+            let guard = if others_ask { Guard::Lock(searched.mode) } else { Guard::Searched };
+            self.certify_since(&info, LockedKeys::range(searched.space, guard, &searched.keys), self.current);
         }
     }
 
