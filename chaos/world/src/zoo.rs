@@ -290,7 +290,8 @@ impl Bug {
                 | store::Bug::AskersPassEachOther
                 | store::Bug::AskersWaitForEver
                 | store::Bug::ReaderLocksNotChecked
-                | store::Bug::DefinitionIgnoresLocks,
+                | store::Bug::DefinitionIgnoresLocks
+                | store::Bug::ClaimOutlastsDefinition,
             ) => "meetings",
             Bug::Store(store::Bug::PiecesCommitAlone) => "pieces",
             Bug::Store(store::Bug::TriggerSkipped) => "triggers",
@@ -377,7 +378,9 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         S::UniqueNotCertified | S::CollationNotCertified => &["seats"],
         S::AdditionLost | S::OldRowNewSchema | S::TriggerSkipped => &["count"],
         S::SnapshotMovesBlindly => &["count", "total", "linear", "skew", "list", HISTORY],
-        S::WaiterForgotten | S::DeadlockUnseen | S::AskersWaitForEver => &["stall"],
+        S::WaiterForgotten | S::DeadlockUnseen | S::AskersWaitForEver | S::ClaimOutlastsDefinition => {
+            &["stall"]
+        }
         S::RowGrantedEarly => &["queue"],
         S::ParentNotCertified => &["orders"],
         S::LockNotFenced => &["count", "model"],

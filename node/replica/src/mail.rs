@@ -163,8 +163,10 @@ mod tests {
         let searches = vec![Searched {
             space: (plait_store::TableId(3), Some(1)),
             mode: plait_store::LockMode::Gap,
-            keys,
+            keys: keys.clone(),
+            skips: true,
         }];
+        let locked = vec![(plait_store::TableId(3), keys)];
         [
             Frame::Inquiry(Message::Question(Question {
                 number: 8,
@@ -172,7 +174,7 @@ mod tests {
                 is_awaited: true,
                 searches,
             })),
-            Frame::Inquiry(Message::Answer { number: 8, finding: Finding::Clear(Seqno(5)) }),
+            Frame::Inquiry(Message::Answer { number: 8, finding: Finding::Clear(Seqno(5)), locked }),
             Frame::Consensus(envelope),
             Frame::Snapshot(Transfer::Chunk { index: Index(9), cursor, chunk }),
             Frame::Contents(content),

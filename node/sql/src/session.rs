@@ -256,7 +256,7 @@ impl Session {
 
     /// Returns whether the session believes that it holds the named lock.
     pub fn has_lock(&self, name: &str) -> bool {
-        self.vars.locks.has(name)
+        self.vars.locks.has(name) || self.vars.locks.claims.contains(name)
     }
 
     /// Drops the rest of an answer that the client will not ask for.
@@ -395,6 +395,7 @@ impl Session {
                     let is_innodbs = error == Error::Deadlock && local.queues.is_sure_victim(ctx.connection)
                         || !is_rolled_back && (!error.retry() || error.code().0 == 1205);
                     self.end_starving(&mut job);
+                    self.end_claims(&mut job);
                     self.settle_transaction(Some(&error));
 
                     let asks_for_retry = error.retry();
@@ -465,7 +466,13 @@ impl Session {
 
     /// Begins the request's next action, or answers.
     fn next(&mut self, job: &mut Job, store: &Store, local: &mut Local, ctx: &Context<'_>) -> Flow {
+        if let Some(phase) = job.after_claims.take() {
+            job.phase = *phase;
+            return Flow::Continue;
+        }
+
         self.end_starving(job);
+        self.end_claims(job);
         self.settle_transaction(None);
         self.vars.temporary.settle(self.txn.is_some());
         let between = match &mut job.plan {
@@ -599,7 +606,7 @@ impl Session {
                     return Flow::Fail(error);
                 }
                 job.phase = Phase::Create;
-                self.order_definition(&Op::Create(def), store)
+                self.order_definition(job, &Op::Create(def), store)
             }
             Action::Savepoint(what) => self.savepoint(job, what, ctx),
             Action::Alter(alter) => {

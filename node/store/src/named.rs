@@ -8,7 +8,8 @@
 //! is certified against that row may change the table. `LOCK TABLES … READ` does the same, with a name for each holder.
 //! A holder of many tables is certified against the locks of those that it uses, and against its first such lock. That one
 //! is released no later than the others.
-//! A change of a definition is certified in the same way.
+//! A change of a definition is certified in the same way. While it waits for a table's lock, it has a *claim* on the table. That
+//! is a row too, for which the nodes' writes wait, but which certification ignores.
 //! The table is created when the first lock is requested. No client sees it.
 //! Not here: the lock functions of SQL, and the release of locks whose session or node is gone.
 
@@ -43,6 +44,8 @@ const SHOWN_CHARS_MAX: usize = 40;
 
 /// Beginning of the names of the locks of `LOCK TABLES … READ`.
 const OF_READER: &str = "TABLE (for reading) ";
+/// Beginning of the names of claims.
+const OF_CLAIM: &str = "TABLE (claimed) ";
 
 /// A named lock, decoded from its row in the lock table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -132,20 +135,36 @@ impl Store {
 
     /// The locks in the published state that keep this mode from a table.
     pub fn table_locks_against(&self, table: &str, mode: LockMode) -> impl Iterator<Item = Lock> {
-        let rows = self.table_lock_rows(table, mode, self.applied());
+        self.published(self.table_lock_rows(table, mode, self.applied()))
+    }
+
+    /// The claims on a table in the published state.
+    pub fn table_claims(&self, table: &str) -> impl Iterator<Item = Lock> {
+        self.published(self.lock_rows([keys_beginning(claims_on(table))].into_iter(), self.applied()))
+    }
+
+    fn published<'s>(&self, rows: impl Iterator<Item = (&'s [u8], Entry<'s>)>) -> impl Iterator<Item = Lock> {
         rows.filter_map(|(_, entry)| Lock::read(entry.at(self.applied())?.raw()?))
     }
 
-    /// The keys of such locks, with their versions. Some may be released.
+    /// The keys of the locks against a mode, with their versions. Some may be released.
     fn table_lock_rows(
         &self,
         table: &str,
         mode: LockMode,
         at: Seqno,
     ) -> impl Iterator<Item = (&[u8], Entry<'_>)> {
+        self.lock_rows(keys_against(table, mode), at)
+    }
+
+    fn lock_rows(
+        &self,
+        keys: impl Iterator<Item = KeyRange>,
+        at: Seqno,
+    ) -> impl Iterator<Item = (&[u8], Entry<'_>)> {
         let rows = self.table(TABLE, at).map(|locks| &self.tables[&locks.id].rows);
         let found = rows.map(|rows| {
-            let each = keys_against(table, mode).map(|KeyRange { from, to }| {
+            let each = keys.map(|KeyRange { from, to }| {
                 let to = to.expect("the names of a table's locks have an end");
                 Vec::from_iter(rows.between((Bound::Included(&from), Bound::Excluded(&to))))
             });
@@ -214,7 +233,7 @@ impl Store {
     }
 
     /// The existing tables and views that an operation would alter, rename or drop.
-    fn tables_redefined(&self, op: &Op) -> Vec<Arc<TableInfo>> {
+    pub fn tables_redefined(&self, op: &Op) -> Vec<Arc<TableInfo>> {
         let named = |name: &String| self.table(name, self.newest).cloned();
         match op {
             Op::Drop(drop) => Vec::from_iter(named(&drop.name)),
@@ -236,11 +255,21 @@ impl Store {
 /// The keys of the locks that conflict with this mode on a table: that of its writer, and perhaps those of its readers.
 fn keys_against(table: &str, mode: LockMode) -> impl Iterator<Item = KeyRange> {
     let writer = key_of(&lock_of_table(table));
-    let readers = (!mode.allows(LockMode::TableRead)).then(|| {
-        let names = readers_of(table);
-        KeyRange { from: key_of(&names), to: Some(key_of(&(names + "~"))) }
-    });
+    let readers = (!mode.allows(LockMode::TableRead)).then(|| keys_beginning(readers_of(table)));
     [KeyRange::between(&writer, &writer)].into_iter().chain(readers)
+}
+
+fn keys_beginning(names: String) -> KeyRange {
+    KeyRange { from: key_of(&names), to: Some(key_of(&(names + "~"))) }
+}
+
+fn claims_on(table: &str) -> String {
+    format!("{OF_CLAIM}{:016x} ", row::hash(table.as_bytes()))
+}
+
+/// The name of a session's claim on a table. It differs from those of the session's earlier claims.
+pub fn claim_of(table: &str, who: &Lock) -> String {
+    format!("{}{:016x}", claims_on(table), row::hash(&row::encode(&who.values())))
 }
 
 /// The beginning of the names of the locks for reading a table.

@@ -84,6 +84,8 @@ pub struct Txn {
     is_behind: bool,
     /// True if the caller takes the requests for locks.
     pub lists_locks: bool,
+    /// The transaction's node, if it is known. The fences of other nodes do not concern it.
+    pub origin: Option<plait_base::Slot>,
     requests: Vec<LockRequest>,
     /// The purpose that new requests get.
     purpose: Option<LockPurpose>,
@@ -192,6 +194,7 @@ impl Txn {
             is_plain_query: false,
             is_behind: false,
             lists_locks: false,
+            origin: None,
             requests: Vec::new(),
             purpose: Some(LockPurpose::Write),
             held: HeldLocks::default(),

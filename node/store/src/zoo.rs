@@ -175,4 +175,6 @@ plait_base::planted_bugs! {
     ParentAllowsUpdate,
     /// The log changes a definition without a look at named locks.
     DefinitionIgnoresLocks,
+    /// A session keeps its claim on a table after its change of the definition has ended.
+    ClaimOutlastsDefinition,
 }

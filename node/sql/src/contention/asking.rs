@@ -43,7 +43,7 @@ pub(crate) struct Unanswered {
 /// Returns whether an earlier question was about these keys. A row that has entered one of its ranges since is newer than
 /// the statement, but one that it has found by its key may be anywhere.
 fn was_asked(earlier: &[Searched], searched: &Searched, has_found_rows: bool) -> bool {
-    let is_in_range = searched.mode != LockMode::Gap && !has_found_rows;
+    let is_in_range = searched.mode != LockMode::Gap && !has_found_rows && !searched.skips;
     let is_range_of_table = |it: &Searched| it.mode == LockMode::Gap && it.space.0 == searched.space.0;
     earlier.iter().any(|it| it.covers(searched) || is_in_range && is_range_of_table(it))
 }
@@ -196,13 +196,12 @@ impl Session {
         local: &mut Local,
         ctx: &Context<'_>,
     ) -> Flow {
-        let searches =
-            &local.queues.inquiries.of(ctx.connection).expect("the statement has asked").question.searches;
+        let inquiry = local.queues.inquiries.of(ctx.connection).expect("the statement has asked");
         let txn = working.own.as_ref().or(self.txn.as_ref()).expect("work has a transaction");
 
-        if txn.has_seen_all(store, searches, |seqno| local.is_own(seqno))
-            || zoo::on(Bug::CommitDuringQuestionMissed)
-        {
+        let has_seen_all = txn.has_seen_all(store, &inquiry.question.searches, |seqno| local.is_own(seqno))
+            || zoo::on(Bug::CommitDuringQuestionMissed);
+        if has_seen_all && !inquiry.must_skip_more {
             local.queues.set_inquiry_stage(ctx.connection, Stage::Passed);
             return self.conclude(job, working, outcome, store, ctx);
         }

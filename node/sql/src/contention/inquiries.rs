@@ -6,7 +6,9 @@
 //! Not here: what the statement does meanwhile (`asking`), and the encoding of the messages (replica).
 
 use plait_base::{Mono, Seqno, Slot, Wall};
+use plait_store::TableId;
 use plait_store::txn::Searched;
+use plait_store::txn::locks::KeyRange;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -16,8 +18,15 @@ const SENDS: u32 = 4;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Message {
     Question(Question),
-    Answer { number: u64, finding: Finding },
+    Answer {
+        number: u64,
+        finding: Finding,
+        /// Locked rows that the asker's `SKIP LOCKED` must leave out. Only a clear answer has any.
+        locked: Vec<LockedRows>,
+    },
 }
+
+pub type LockedRows = (TableId, KeyRange);
 
 /// It is repeated until its answer is clear.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -58,6 +67,8 @@ pub(crate) enum Stage {
 pub(crate) struct Inquiry {
     pub question: Question,
     pub stage: Stage,
+    /// True if an answer has named locked rows of which the statement did not know.
+    pub must_skip_more: bool,
     /// The nodes whose answer is not clear yet, each with the time at which it was last heard.
     open: BTreeMap<Slot, Mono>,
     /// The nodes that have not answered, until the log has fenced them.
@@ -121,17 +132,25 @@ impl Inquiries {
         let (silent, open): (Vec<Slot>, Vec<Slot>) =
             self.others.iter().partition(|slot| self.silent.contains(slot));
         let open = open.into_iter().map(|slot| (slot, now)).collect();
-        let inquiry = Inquiry { question, stage: Stage::Asking, open, silent, position: None, sent: now };
+        let stage = Stage::Asking;
+        let inquiry =
+            Inquiry { question, stage, must_skip_more: false, open, silent, position: None, sent: now };
         self.by_session.insert(session, inquiry);
     }
 
     /// Takes up an inquiry that has ended, for a statement that has run again and must still fence its silent nodes.
     pub(in crate::contention) fn resume(&mut self, session: u64, inquiry: Inquiry) {
-        self.by_session.insert(session, Inquiry { stage: Stage::Asking, ..inquiry });
+        self.by_session.insert(session, Inquiry { stage: Stage::Asking, must_skip_more: false, ..inquiry });
     }
 
     pub(in crate::contention) fn fenced(&mut self, session: u64) {
         self.by_session.get_mut(&session).into_iter().for_each(|inquiry| inquiry.silent.clear());
+    }
+
+    /// The session that awaits this answer, with its inquiry.
+    pub(in crate::contention) fn awaiting(&mut self, from: Slot, number: u64) -> Option<(u64, &mut Inquiry)> {
+        let mut all = self.by_session.iter_mut().map(|(session, inquiry)| (*session, inquiry));
+        all.find(|(_, inquiry)| inquiry.question.number == number && inquiry.open.contains_key(&from))
     }
 
     /// Takes an answer, and returns its session if that has reached another stage. `applied` is this node's published position.
@@ -145,9 +164,7 @@ impl Inquiries {
         if now.since(Mono(number).min(now)) < self.patience {
             self.silent.remove(&from);
         }
-        let is_awaited =
-            |inquiry: &Inquiry| inquiry.question.number == number && inquiry.open.contains_key(&from);
-        let (session, inquiry) = self.by_session.iter_mut().find(|(_, inquiry)| is_awaited(inquiry))?;
+        let (session, inquiry) = self.awaiting(from, number)?;
         inquiry.open.insert(from, now);
 
         let before = inquiry.stage;
@@ -161,10 +178,11 @@ impl Inquiries {
             Finding::Deadlock => inquiry.stage = Stage::Refused,
         }
 
-        if inquiry.stage != before || inquiry.has_ended() {
-            self.called.push(*session);
+        let has_moved = inquiry.stage != before;
+        if has_moved || inquiry.has_ended() {
+            self.called.push(session);
         }
-        (inquiry.stage != before).then_some(*session)
+        has_moved.then_some(session)
     }
 
     pub(in crate::contention) fn applied(&mut self, applied: Seqno) {

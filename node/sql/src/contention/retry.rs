@@ -54,10 +54,15 @@ impl Session {
         }
         self.vars.restore(&working.before);
 
-        let lost = matches!(
-            error,
-            Error::Conflict { .. } | Error::TooOld { .. } | Error::SchemaChanged { .. } | Error::Deadlock
-        );
+        let lost = match error {
+            Error::Conflict { .. } | Error::SchemaChanged { .. } | Error::Deadlock => true,
+            // Nobody has won, and each further try pushes the history on for the others.
+            Error::TooOld { .. } if working.too_old_left > 0 => {
+                working.too_old_left -= 1;
+                true
+            }
+            _ => false,
+        };
         if working.own.is_some() {
             if lost && working.tries_left > 0 {
                 rare::mark(Site::StatementRetried);

@@ -10,7 +10,7 @@
 mod answering;
 pub(crate) mod deadlock;
 mod granted;
-mod ranges;
+pub(super) mod ranges;
 pub(crate) mod report;
 #[cfg(test)]
 mod tests;
@@ -224,6 +224,8 @@ impl RowLockTable {
 
     /// Lets a session wait for the end of another one's `LOCK TABLES`, unless that waits for one of its rows.
     pub(crate) fn await_table(&mut self, me: u64, name: String, holder: Option<u64>) -> RowLock {
+        // The node is about to release a lock that the session itself has left to it.
+        let holder = holder.filter(|holder| *holder != me);
         self.stop_waiting(me);
         self.awaiting.insert(me, Awaited::Table(name, holder));
         if self.cycle(me).is_none() {

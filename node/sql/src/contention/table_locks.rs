@@ -109,5 +109,13 @@ pub(super) fn in_the_way(txn: &Txn, vars: &Vars, store: &Store, node: Option<Slo
 
     let flusher = || store.named_lock_row(READ_LOCK).and_then(Lock::read);
     let lets_pass = |lock: &Lock| flusher().is_some_and(|it| it.is_of(lock)) && !txn.has_writes();
-    locks.find(|lock| !vars.locks.has(&lock.name) && !lets_pass(lock))
+    locks.find(|lock| !vars.locks.has(&lock.name) && !lets_pass(lock)).or_else(|| claim(txn, vars, store))
+}
+
+/// The claim of a waiting definition on a table that the statement writes. It may be waiting for a session that has locked tables.
+fn claim(txn: &Txn, vars: &Vars, store: &Store) -> Option<Lock> {
+    let written = txn.tables_used().filter(|(_, intention)| !intention.allows(LockMode::TableRead));
+    let mut claims =
+        written.filter_map(|(id, _)| store.name_of(id)).flat_map(|table| store.table_claims(table));
+    claims.next().filter(|_| !vars.locks.has_tables())
 }

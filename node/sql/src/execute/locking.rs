@@ -119,8 +119,12 @@ impl Cx<'_, '_> {
     pub(super) fn takes(&mut self, plan: &tree::Scan, key: &[u8]) -> Result<bool, Stop> {
         let (locking, env) = (plan.lock.expect("only a clause skips").locking, &mut *self.env);
         let mode = locking.mode().unwrap_or(LockMode::Exclusive);
-        if env.local.queues.is_taken(env.ctx.connection, plan.table.info.id, key, mode) {
-            env.local.queues.skip(env.ctx.connection, plan.table.info.id, key);
+        let (me, table, queues) = (env.ctx.connection, plan.table.info.id, &mut env.local.queues);
+        // Another node may have locked a row of this transaction too. Only certification can settle that.
+        let is_locked_elsewhere =
+            queues.cluster.is_reported(me, table, key) && !env.txn.has_locked_row(table, key);
+        if is_locked_elsewhere || queues.is_taken(me, table, key, mode) {
+            queues.skip(me, table, key);
             return Ok(false);
         }
         env.txn.take(env.store, &plan.table.info, key, locking)?;

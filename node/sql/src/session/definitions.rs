@@ -1,10 +1,11 @@
 //! Puts a session's changes of definitions into the log.
 //!
 //! The log refuses such a change if the session has lost a named lock, or if another one has locked the table. In the second
-//! case the session waits for that lock, and tries again.
+//! case the session claims the table, waits for that lock, and tries again. As in MySQL, it then goes before the waiting writes:
+//! the release is behind the claim in the log, so no node sees the first without the second.
 
-use super::action::{Action, Drops};
-use super::named::UNLOCK;
+use super::action::{Action, Drops, Work};
+use super::named::{Ask, Named, UNLOCK};
 use super::{Context, Flow, Job, Phase, Progress, Session, interrupted};
 use crate::contention::row_locks::Awaited;
 use crate::contention::table_locks;
@@ -13,6 +14,7 @@ use crate::local::Local;
 use crate::parse::command::Definition;
 use crate::risks::watch;
 use plait_base::rare::{self, Site};
+use plait_store::zoo::{self, Bug};
 use plait_store::{Done, Error, Isolation, LockMode, Op, StepResult, Store, Txn, op};
 
 /// Returns whether the log has refused a definition because another one came first, so that it must be planned again.
@@ -39,7 +41,8 @@ impl Job {
 }
 
 impl Session {
-    pub(super) fn order_definition(&self, op: &Op, store: &Store) -> Flow {
+    pub(super) fn order_definition(&self, job: &mut Job, op: &Op, store: &Store) -> Flow {
+        job.redefined = store.tables_redefined(op).iter().map(|table| table.name().to_owned()).collect();
         match self.vars.locks.of_definition(store) {
             Ok(locks) => Flow::Return(Progress::Order(op.encode_with_locks(&locks))),
             Err(lost) => Flow::Fail(lost),
@@ -64,17 +67,38 @@ impl Session {
         if std::mem::take(&mut job.interrupted) {
             return Flow::Fail(interrupted());
         }
-        if store.table_locks_against(&table, LockMode::TableWrite).all(|lock| self.vars.locks.has(&lock.name))
-        {
+        let held = &self.vars.locks;
+        let is_locked = |table: &str| {
+            store.table_locks_against(table, LockMode::TableWrite).any(|lock| !held.has(&lock.name))
+        };
+        if !is_locked(&table) {
             return self.act(job, action, store, ctx);
         }
         if ctx.now.mono >= due {
             return Flow::Fail(Error::TimedOut { what: UNLOCK, waited_ms: patience.as_millis() as u64 });
         }
 
+        let mut tables = std::mem::take(&mut job.redefined);
+        tables.retain(|it| {
+            is_locked(it) && !store.table_claims(it).any(|claim| held.claims.contains(&claim.name))
+        });
+        if !tables.is_empty() {
+            job.after_claims = Some(Box::new(Phase::Locked { action, table }));
+            let claim = Work::Named(Box::new(Named::of_tables(Ask::Claim { tables })));
+            return self.act(job, Action::Aside(claim), store, ctx);
+        }
+
         local.queues.wait_for(ctx.connection, Awaited::Lock { seen: store.applied() });
         job.phase = Phase::Locked { action, table };
         Flow::Return(Progress::Wait(due))
+    }
+
+    /// Called at the end of each action. Leaves its claims to the node, which releases all that no session has.
+    pub(super) fn end_claims(&mut self, job: &mut Job) {
+        job.after_claims = None;
+        if !zoo::on(Bug::ClaimOutlastsDefinition) {
+            self.vars.locks.claims.clear();
+        }
     }
 
     /// Plans a table's new definition, and returns the operation to put into the log.
@@ -102,7 +126,7 @@ impl Session {
             }
             Ok(Some(op)) => {
                 job.phase = Phase::Alter { alter, tries_left };
-                self.order_definition(&op, store)
+                self.order_definition(job, &op, store)
             }
         }
     }
@@ -160,7 +184,7 @@ impl Session {
             let (name, along, unchecked) = (name.clone(), drops.along.clone(), drops.unchecked);
             let op = op::Drop { name, if_exists: false, along, unchecked, view: drops.view };
             job.phase = Phase::Drop(drops);
-            return self.order_definition(&Op::Drop(op), store);
+            return self.order_definition(job, &Op::Drop(op), store);
         }
         if !drops.missing.is_empty() {
             let names: Vec<_> = drops.missing.iter().map(|name| self.vars.dotted(name)).collect();

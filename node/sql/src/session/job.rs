@@ -42,6 +42,10 @@ pub(crate) struct Job {
     pub(super) lease_missed: Option<Mono>,
     /// The time since which a change of a definition has waited for locked tables.
     pub(super) locked_since: Option<Mono>,
+    /// The tables of its last such change, until it has claimed them.
+    pub(super) redefined: Vec<String>,
+    /// The phase that follows when it has those claims.
+    pub(super) after_claims: Option<Box<Phase>>,
     /// The time at which its COMMIT first waited for memory.
     pub(crate) lacks_memory_since: Option<plait_base::Mono>,
 }
@@ -105,6 +109,8 @@ impl Job {
             interrupted: false,
             lease_missed: None,
             locked_since: None,
+            redefined: Vec::new(),
+            after_claims: None,
         }
     }
 
@@ -175,6 +181,7 @@ impl Job {
             _ if zoo::on(Bug::PreparationTakenForCommit) => None,
             _ if self.sending.is_some() => Some("the log to take a large transaction"),
             (_, Starving::Locking(_)) => Some("the locks of the statement's tables"),
+            _ if self.after_claims.is_some() => Some("a place in line for a locked table"),
             (Phase::Work(working), _) => match working.waits_for {
                 WaitsFor::Ids(_) => Some("a block of ids"),
                 WaitsFor::Fence(_) => Some("the log to answer for a silent node"),

@@ -12,7 +12,7 @@ use crate::session::vars::Vars;
 use crate::statement::Asking;
 use plait_base::{Mono, Seqno};
 use plait_store::named::{
-    Lock, OF_TABLE, TABLE, key_of, lock_of_reader, lock_of_table, lock_on_node, readers_of, table,
+    Lock, OF_TABLE, TABLE, claim_of, key_of, lock_of_reader, lock_of_table, lock_on_node, readers_of, table,
     table_on_node,
 };
 use plait_store::op::NamedLocks;
@@ -73,6 +73,10 @@ pub(crate) enum Ask {
         table: String,
         wait: Duration,
     },
+    /// Claims these locked tables for a change of a definition, so that it goes before the writes that wait for them.
+    Claim {
+        tables: Vec<String>,
+    },
     /// Takes [`READ_LOCK`], and the locks of all tables that exist.
     ReadLock {
         wait: Duration,
@@ -93,6 +97,8 @@ pub(crate) enum Ask {
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     locks: BTreeMap<String, Hold>,
+    /// The names of its statement's claims. Nothing depends on them, so it does not notice their loss.
+    pub claims: BTreeSet<String>,
     /// The published position at which the session was last found to have all these locks.
     checked_at: Cell<Option<Seqno>>,
 }
@@ -373,6 +379,7 @@ impl Named {
                 let mut rivals =
                     tables.iter().flat_map(|(_, name, mode)| env.store.table_locks_against(name, *mode));
                 if rivals.next().is_some()
+                    || tables.iter().any(|(_, name, _)| env.store.table_claims(name).next().is_some())
                     || names.iter().any(|name| env.store.named_lock_row(name).is_some())
                 {
                     return self.wait_for_tables(*wait, env);
@@ -390,6 +397,9 @@ impl Named {
                     return self.wait_for_tables(*wait, env);
                 }
                 take(env, &info, [lock_of_table(table)].into(), &me)?
+            }
+            Ask::Claim { tables } => {
+                take(env, &info, tables.iter().map(|table| claim_of(table, &me)).collect(), &me)?
             }
             Ask::ReadLock { wait } => {
                 let tables = env.txn.tables(env.store);
@@ -435,6 +445,10 @@ impl Named {
         vars.locks.checked_at.set(None);
         let held = &mut vars.locks.locks;
         let answer = match (std::mem::replace(&mut self.found, Found::Nothing), &self.ask) {
+            (Found::Took(locks), Ask::Claim { .. }) => {
+                vars.locks.claims.extend(locks.into_iter().map(|lock| lock.name));
+                return Ok(None);
+            }
             (Found::Took(locks), _) => {
                 for lock in locks {
                     let row = row::encode(&lock.values());

@@ -1,6 +1,6 @@
 //! Runs a session's statement in time slices, until the statement is complete or must wait.
 
-use super::{Flow, Job, Phase, Progress, Session, hangs_up, interrupted};
+use super::{Flow, Job, Phase, Progress, RETRIES_MAX, Session, hangs_up, interrupted};
 use crate::contention::asking::{Asked, Unanswered};
 use crate::contention::inquiries::Stage;
 use crate::contention::retry::OVERTAKEN_MAX;
@@ -29,6 +29,8 @@ pub(crate) struct Working {
     pub(crate) as_statement: bool,
     /// Number of retries left after a conflict.
     pub(crate) tries_left: u32,
+    /// Number of retries left after the history was too short. Nothing renews them.
+    pub(crate) too_old_left: u32,
     /// Number of further retries after conflicts with this node's own commits.
     overtaken_left: u32,
     /// The time of its first conflict since it last waited for a lock.
@@ -91,6 +93,7 @@ impl Working {
             own,
             as_statement,
             tries_left,
+            too_old_left: RETRIES_MAX,
             overtaken_left: OVERTAKEN_MAX,
             retries_since: None,
             lacks_memory_since: None,
@@ -388,6 +391,7 @@ impl Session {
         let txn = working.own.as_mut().or(self.txn.as_mut()).expect("work has a transaction");
         // Lock functions such as `GET_LOCK` must also wait for other nodes, so node-local row locks would not help.
         txn.lists_locks = !matches!(working.work, Work::Named(_));
+        txn.origin = Some(local.slot());
         txn.list_all_rows(local.queues.cluster.has_queued_tables());
         txn.resume_after(&working.wait_points, working.has_passed_all);
         txn.locks_as_mysql = self.vars.client.steering.imitation.is_some_and(|it| it.is_mysql);

@@ -124,10 +124,30 @@ impl Stage {
         }
     }
 
+    /// Releases the locks that their sessions have left to the node.
+    fn release_abandoned(&mut self) {
+        for lock in self.cluster.nodes[0].store.named_locks() {
+            let holder = &self.sessions[&char::from(lock.session as u8)];
+            if !holder.is_taking_locks() && !holder.has_lock(&lock.name) {
+                let table = plait_store::LOCK_TABLE.to_owned();
+                let steps = vec![Step::Delete { table, key: vec![Value::Text(lock.name)] }];
+                let request = Request::Script { isolation: Isolation::ReadCommitted, steps };
+                self.cluster
+                    .ask(&mut Session::new(slot(3)), request)
+                    .reply
+                    .expect("nobody else writes the row");
+            }
+        }
+    }
+
     /// Runs a session, and then all that are woken.
     fn run_called(&mut self, first: Option<char>, answers: &mut BTreeMap<char, String>) {
         let mut called = VecDeque::from_iter(first.map(u64::from));
         loop {
+            // A node does this only at a tick, so the sessions that are ready go first.
+            if called.is_empty() {
+                self.release_abandoned();
+            }
             self.cluster.nodes.iter_mut().for_each(|node| node.local.queues.applied(&node.store));
             self.deliver();
             called.extend(self.cluster.nodes.iter_mut().flat_map(|node| node.local.queues.called()));

@@ -89,6 +89,7 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::ReaderLocksNotChecked
         | Bug::ParentAllowsUpdate
         | Bug::DefinitionIgnoresLocks
+        | Bug::ClaimOutlastsDefinition
         | Bug::ReaderNotCertified => "locks::scripts_of_several_sessions",
         Bug::IdMarkLost => "ids::no_id_is_handed_out_twice_nor_outside_its_class",
     })

@@ -210,6 +210,13 @@ impl Txn {
         self.held.bytes()
     }
 
+    /// Returns whether the transaction has written this row, or has locked it in an earlier statement.
+    pub fn has_locked_row(&self, table: TableId, key: &[u8]) -> bool {
+        let has_lock = |mode| self.held.had(((table, None), Guard::Lock(mode)), key);
+        self.has_inserted((table, None), key)
+            || [LockMode::Shared, LockMode::Update, LockMode::Exclusive].into_iter().any(has_lock)
+    }
+
     /// Returns whether the transaction has locked keys that it has not written.
     pub fn has_locked_more(&self) -> bool {
         self.held.iter().any(|(keys, _)| matches!(keys.guard, Guard::Lock(mode) if !mode.is_of_table()))

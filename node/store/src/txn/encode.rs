@@ -89,7 +89,7 @@ impl Txn {
                 (Some(row), _) => {
                     row.read_at = row.read_at.min(at);
                     // The row's new index entries were locked only by the change, so a lock that has held does not count.
-                    if store.newest_mark(keys.space, LockMode::Update.rivals(None), &row.key) > at {
+                    if store.newest_mark(keys.space, LockMode::Update.rivals(self.origin), &row.key) > at {
                         row.locked_at = row.locked_at.min(at);
                     }
                 }

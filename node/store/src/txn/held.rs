@@ -122,6 +122,16 @@ impl HeldLocks {
         self.locks.contains_key(keys)
     }
 
+    /// Returns whether an earlier statement has a lock of this group on a key.
+    pub fn had(&self, (space, guard): (KeySpace, Guard), key: &[u8]) -> bool {
+        let first = LockedKeys { space, guard, from: Key::from(&[][..]), to: None };
+        let locks =
+            self.locks.range(first..).take_while(|(it, _)| it.group() == (space, guard) && *it.from <= *key);
+        locks
+            .filter(|(_, taken)| taken.statement < self.statement)
+            .any(|(it, _)| it.to.as_deref().is_none_or(|to| key < to))
+    }
+
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -212,6 +212,7 @@ impl Txn {
         let searches = std::mem::take(&mut self.searches);
         let taken = self.look(store, info, key, locking).map(drop);
         self.searches = searches;
+        self.note_taken((info.id, None), key, locking.mode().unwrap_or(LockMode::Exclusive));
         taken
     }
 

@@ -31,6 +31,8 @@ pub struct Searched {
     pub space: KeySpace,
     pub mode: LockMode,
     pub keys: KeyRange,
+    /// True for rows that `SKIP LOCKED` has taken. It would leave them out instead of waiting.
+    pub skips: bool,
 }
 
 #[derive(Debug, Default)]
@@ -42,8 +44,8 @@ pub(super) struct Searches {
 }
 
 impl Searched {
-    fn group(&self) -> (KeySpace, LockMode) {
-        (self.space, self.mode)
+    fn group(&self) -> (KeySpace, LockMode, bool) {
+        (self.space, self.mode, self.skips)
     }
 
     /// Returns whether it has all keys of `other`, in the same mode.
@@ -105,7 +107,14 @@ impl Searches {
 impl Txn {
     pub(super) fn note_searched(&mut self, space: KeySpace, keys: &KeyRange, mode: LockMode) {
         if self.lists_locks && !keys.is_empty() {
-            self.searches.add(Searched { space, mode, keys: keys.clone() });
+            self.searches.add(Searched { space, mode, keys: keys.clone(), skips: false });
+        }
+    }
+
+    /// Notes a row that a scan with SKIP LOCKED has taken.
+    pub(super) fn note_taken(&mut self, space: KeySpace, key: &[u8], mode: LockMode) {
+        if self.lists_locks && !self.has_inserted(space, key) {
+            self.searches.add(Searched { space, mode, keys: KeyRange::between(key, key), skips: true });
         }
     }
 
@@ -131,7 +140,7 @@ impl Txn {
                     LockMode::Gap => KeyRange { from: key.to_vec(), to: Some(key::past(&key)) },
                     _ => LockedKeys::key(space, Guard::Lock(mode), &key).keys(),
                 };
-                self.searches.add(Searched { space, mode, keys });
+                self.searches.add(Searched { space, mode, keys, skips: false });
             }
         }
 
@@ -174,8 +183,9 @@ impl Txn {
         if self.isolation != Isolation::ReadCommitted {
             return;
         }
-        // A unique value that was found has its lock at each level.
-        for searched in searches.iter().filter(|it| it.space.1.is_none() || it.mode == LockMode::Gap) {
+        // A unique value that was found has its lock at each level, and so has a row that was taken.
+        let lacks_lock = |it: &&Searched| !it.skips && (it.space.1.is_none() || it.mode == LockMode::Gap);
+        for searched in searches.iter().filter(lacks_lock) {
             let info = Arc::clone(&self.tables[&searched.space.0].info);
             let guard = if others_ask { Guard::Lock(searched.mode) } else { Guard::Searched };
             self.certify_since(&info, LockedKeys::range(searched.space, guard, &searched.keys), self.current);

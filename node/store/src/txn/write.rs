@@ -137,6 +137,7 @@ impl Txn {
     /// Prepares a further write of a row, whose new index entries are locked only from now on. If the row's lock has held so
     /// far, it counts as taken now. Returns its former position.
     fn renew_lock(&mut self, store: &Store, info: &Arc<TableInfo>, key: &[u8]) -> Seqno {
+        let origin = self.origin;
         let write = self.part(info).writes.get_mut(key).expect("it was found in the overlay");
         let locked_at = write.locked_at;
 
@@ -153,7 +154,7 @@ impl Txn {
 
         if !is_overwritten
             && !is_value_taken
-            && store.mark_against_change(info, key, change, locked_at, None).is_none()
+            && store.mark_against_change(info, key, change, locked_at, origin).is_none()
         {
             write.locked_at = store.applied();
         }

@@ -171,6 +171,10 @@ impl SqlModel {
             Error::Sql { code: INTERRUPTED, .. } => session.is_killed || causes.low_memory,
             // A query that has sent rows can't be undone, so it can't wait for the memory of its reads.
             Error::Sql { code: 1105, .. } if !pending.earlier_parts.is_empty() => causes.low_memory,
+            // SAVEPOINT is not run again, so it does not wait.
+            Error::Sql { code: 1105, message, .. } if message.contains("Release savepoints") => {
+                causes.low_memory
+            }
             // The model's writes are small, so they must have waited.
             Error::Sql { code: 1105, message, .. } if message.contains("needs more memory") => {
                 causes.low_memory && causes.has_waited(SHORTAGE_PATIENCE.as_millis() as u64)

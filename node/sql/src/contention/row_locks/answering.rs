@@ -7,8 +7,10 @@
 //! older inquiry, for the leader's queues, or for a locked table. Each cycle has such a wait, and some chains do too.
 
 use super::RowLockTable;
-use crate::contention::inquiries::{Finding, Inquiry, Message, Question, Stage};
+use crate::contention::inquiries::{Finding, Inquiry, LockedRows, Message, Question, Stage};
 use plait_base::{Mono, Seqno, Slot};
+use plait_store::txn::Searched;
+use plait_store::txn::locks::KeyRange;
 use plait_store::zoo::{self, Bug};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,6 +19,8 @@ use std::time::Duration;
 /// without one.
 const INQUIRY_STUCK: Duration = Duration::from_millis(50);
 const QUEUE_STUCK: Duration = Duration::from_millis(140);
+/// Maximum size of the keys in one answer.
+const SKIPPED_BYTES_MAX: usize = 64 << 10;
 
 /// The questions of other nodes whose answer is not clear yet, by their nodes and numbers.
 #[derive(Debug, Default)]
@@ -53,7 +57,10 @@ impl RowLockTable {
     /// Handles a message of another node. `applied` is this node's published position.
     pub fn take_inquiry(&mut self, now: Mono, from: Slot, message: Message, applied: Seqno) {
         match message {
-            Message::Answer { number, finding } => {
+            Message::Answer { number, finding, locked } => {
+                if let Some((session, inquiry)) = self.inquiries.awaiting(from, number) {
+                    inquiry.must_skip_more |= self.cluster.skip(session, locked);
+                }
                 if let Some(session) = self.inquiries.take(now, from, (number, finding), applied) {
                     self.questions.touch(session, false);
                 }
@@ -76,12 +83,28 @@ impl RowLockTable {
 
         for ((asker, number), mut open) in outdated {
             let finding = self.judge(now, &mut open, asker < me).unwrap_or(Finding::Clear(applied));
-            self.inquiries.outbox.push((asker, Message::Answer { number, finding }));
-            if !matches!(finding, Finding::Clear(_)) {
+            let is_clear = matches!(finding, Finding::Clear(_));
+            let locked = if is_clear { self.rows_to_skip(&open.question) } else { Vec::new() };
+            self.inquiries.outbox.push((asker, Message::Answer { number, finding, locked }));
+            if !is_clear {
                 self.questions.0.insert((asker, number), OpenQuestion { is_outdated: false, ..open });
             }
         }
         std::mem::take(&mut self.inquiries.outbox)
+    }
+
+    /// If the asker's `SKIP LOCKED` has taken a row that is locked here: the locked rows around it. It would take those next.
+    fn rows_to_skip(&self, question: &Question) -> Vec<LockedRows> {
+        let is_locked =
+            |it: &&Searched| it.skips && self.granted.among(it).any(|(_, is_answered)| is_answered);
+        let Some(search) = question.searches.iter().find(is_locked) else { return Vec::new() };
+
+        let mut bytes = 0;
+        let fits = |keys: &KeyRange| {
+            bytes += keys.from.len() + keys.to.as_ref().map_or(0, Vec::len);
+            bytes <= SKIPPED_BYTES_MAX
+        };
+        self.granted.answered_around(search).take_while(fits).map(|keys| (search.space.0, keys)).collect()
     }
 
     /// The sessions in the way of a question. Each comes with whether it is certain that its locks stay.
@@ -91,7 +114,8 @@ impl RowLockTable {
             return holders;
         }
 
-        for (session, is_answered) in question.searches.iter().flat_map(|it| self.granted.among(it)) {
+        let waiting = question.searches.iter().filter(|it| !it.skips);
+        for (session, is_answered) in waiting.flat_map(|it| self.granted.among(it)) {
             let is_certain = match self.inquiries.of(session).map(|inquiry| inquiry.stage) {
                 _ if is_answered => true,
                 _ if zoo::on(Bug::AskersPassEachOther) => continue,

@@ -103,7 +103,7 @@ impl Granted {
         &self,
         space: KeySpace,
         keys: &KeyRange,
-    ) -> impl DoubleEndedIterator<Item = (&KeyLock, &u64)> {
+    ) -> impl DoubleEndedIterator<Item = (&KeyLock, &u64)> + use<'_> {
         let first = |space, key: &[u8]| (space, Key::from(key), 0, LockMode::Shared);
         let next_space = (space.0, Some(space.1.map_or(0, |index| index + 1)));
         let from = first(space, &keys.from);
@@ -136,7 +136,7 @@ impl Granted {
 
     /// The sessions whose locks would hold up a search of another node. Each comes with whether the statement of that lock
     /// has ended, and may come several times.
-    pub fn among(&self, Searched { space, mode, keys }: &Searched) -> impl Iterator<Item = (u64, bool)> {
+    pub fn among(&self, Searched { space, mode, keys, .. }: &Searched) -> impl Iterator<Item = (u64, bool)> {
         let has_ended = |session: u64, statement: &u64| (session, *statement < self.holders[&session].number);
         let locks = self.numbered_within(*space, keys).filter(|(lock, _)| !lock.3.allows(*mode));
         let unknown = self.incomplete.range((space.0, 0)..=(space.0, u64::MAX));
@@ -151,6 +151,25 @@ impl Granted {
         });
         let locks = locks.map(move |(lock, statement)| has_ended(lock.2, statement));
         locks.chain(unknown.map(move |((_, session), statement)| has_ended(*session, statement))).chain(runs)
+    }
+
+    /// The rows that ended statements have locked against a search's mode: all runs, and then the single rows. Those begin at
+    /// the search's first key and go up, and then down from it.
+    pub fn answered_around(
+        &self,
+        Searched { space, mode, keys, .. }: &Searched,
+    ) -> impl Iterator<Item = KeyRange> {
+        let sets = self
+            .ranges_in(*space)
+            .flat_map(|(_, it)| [LockMode::Shared, LockMode::Exclusive].into_iter().zip(&it.answered));
+        let runs = sets.filter(|(held, _)| !held.allows(*mode)).flat_map(|(_, set)| set.ranges());
+
+        let above = self.numbered_within(*space, &KeyRange { from: keys.from.clone(), to: None });
+        let below = self.numbered_within(*space, &KeyRange { from: Vec::new(), to: Some(keys.from.clone()) });
+        let locks = above.chain(below.rev()).filter(|((_, _, session, held), statement)| {
+            !held.is_of_table() && !held.allows(*mode) && **statement < self.holders[session].number
+        });
+        runs.chain(locks.map(|((_, key, ..), _)| KeyRange::between(key, key)))
     }
 
     /// Returns whether a session other than `me` has locked a gap in a secondary index of the table.

@@ -6,7 +6,7 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 
 /// The end of each range, by its start.
 #[derive(Debug, Default)]
-pub(super) struct RangeSet(BTreeMap<Vec<u8>, Option<Vec<u8>>>);
+pub(in crate::contention) struct RangeSet(BTreeMap<Vec<u8>, Option<Vec<u8>>>);
 
 impl RangeSet {
     pub fn len(&self) -> usize {
@@ -16,6 +16,16 @@ impl RangeSet {
     pub fn contains(&self, key: &[u8]) -> bool {
         let last = self.0.range::<[u8], _>((Unbounded, Included(key))).next_back();
         last.is_some_and(|(_, to)| to.as_deref().is_none_or(|to| key < to))
+    }
+
+    /// Returns whether it has all of these keys.
+    pub fn covers(&self, keys: &KeyRange) -> bool {
+        let last = self.0.range::<[u8], _>((Unbounded, Included(&keys.from[..]))).next_back();
+        last.is_some_and(|(_, to)| to.as_ref().is_none_or(|to| keys.to.as_ref().is_some_and(|end| end <= to)))
+    }
+
+    pub fn ranges(&self) -> impl Iterator<Item = KeyRange> {
+        self.0.iter().map(|(from, to)| KeyRange { from: from.clone(), to: to.clone() })
     }
 
     pub fn insert(&mut self, KeyRange { mut from, mut to }: KeyRange) {

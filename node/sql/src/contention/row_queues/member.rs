@@ -1,6 +1,8 @@
 //! A node's side of the row queues: the requests of its sessions, and their repetition after a loss.
 
 use super::{Answer, Letter, Standing};
+use crate::contention::inquiries::LockedRows;
+use crate::contention::row_locks::ranges::RangeSet;
 use plait_base::rare::{self, Site};
 use plait_base::{Mono, Seqno};
 use plait_store::txn::QueuedRow;
@@ -27,8 +29,8 @@ pub struct Member {
     patience: Option<Duration>,
     /// The transactions, by their sessions.
     txns: BTreeMap<u64, Claim>,
-    /// The sessions whose statement has SKIP LOCKED, each with the rows that it has found taken.
-    skipping: BTreeMap<u64, BTreeSet<Row>>,
+    /// The sessions whose statement has SKIP LOCKED.
+    skipping: BTreeMap<u64, Skipped>,
     /// The time of the last `FOR UPDATE` in each table.
     tables: BTreeMap<TableId, Mono>,
     last_txn: u64,
@@ -36,6 +38,15 @@ pub struct Member {
     ended: Vec<u64>,
     /// Sessions that can continue.
     pub(in crate::contention) called: Vec<u64>,
+}
+
+/// The rows that a statement with SKIP LOCKED has found taken.
+#[derive(Debug, Default)]
+struct Skipped {
+    /// Those that others hold in the leader's queues.
+    queued: BTreeSet<Row>,
+    /// Those that other nodes have named in their answers (`inquiries`).
+    reported: BTreeMap<TableId, RangeSet>,
 }
 
 #[derive(Debug)]
@@ -91,7 +102,27 @@ impl Member {
     }
 
     pub(in crate::contention) fn is_taken(&self, session: u64, table: TableId, key: &[u8]) -> bool {
-        self.skipping.get(&session).is_some_and(|taken| taken.contains(&(table, key.to_vec())))
+        self.skipping.get(&session).is_some_and(|it| it.queued.contains(&(table, key.to_vec())))
+    }
+
+    /// Returns whether another node has named this row to the session's SKIP LOCKED.
+    pub(crate) fn is_reported(&self, session: u64, table: TableId, key: &[u8]) -> bool {
+        self.skipping
+            .get(&session)
+            .and_then(|it| it.reported.get(&table))
+            .is_some_and(|rows| rows.contains(key))
+    }
+
+    /// Makes the session's SKIP LOCKED leave out these rows. Returns whether one of them is new to it.
+    pub(in crate::contention) fn skip(&mut self, session: u64, locked: Vec<LockedRows>) -> bool {
+        let Some(taken) = self.skipping.get_mut(&session) else { return false };
+        let mut has_new = false;
+        for (table, keys) in locked {
+            let rows = taken.reported.entry(table).or_default();
+            has_new |= !rows.covers(&keys);
+            rows.insert(keys);
+        }
+        has_new
     }
 
     pub(crate) fn has_queued_tables(&self) -> bool {
@@ -166,7 +197,7 @@ impl Member {
                     (*session, rows.len().checked_sub(missing as usize).and_then(|at| rows.get(at)));
                 claim.queued = held.map(|row| row.0);
                 if let Some((taken, row)) = self.skipping.get_mut(&session).zip(held) {
-                    taken.insert((row.0, row.1.clone()));
+                    taken.queued.insert((row.0, row.1.clone()));
                     self.leave(session);
                     self.called.push(session);
                 }
