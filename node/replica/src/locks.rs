@@ -90,6 +90,12 @@ impl Replica {
         self.start_request(now, OWN_TICKET, OWN_SESSION, request);
     }
 
+    /// The node of each lock on a table, as far as this node knows.
+    pub fn table_holders(&self) -> impl Iterator<Item = Slot> {
+        let locks = self.rooms.store.state.named_locks().into_iter();
+        locks.filter(|lock| lock.name.starts_with(plait_store::named::OF_TABLE)).map(|lock| lock.slot)
+    }
+
     /// True if this node is the leader and has not heard from `slot` for a long time.
     pub(crate) fn is_silent(&self, slot: Slot, now: Now) -> bool {
         let silent = self.heard.listened(now).saturating_sub(self.heard.last[slot.at()]);

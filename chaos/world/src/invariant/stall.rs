@@ -60,6 +60,8 @@ pub struct Stalls {
     pub row_awaited_ns: [u64; 3],
     /// The last time at which a node has started with so long a log that the writers must wait for its checkpoint.
     pub long_log_ns: u64,
+    /// The last time at which a table was locked on a node that was not sound. The leader takes seconds to give that lock away.
+    pub stranded_lock_ns: u64,
     /// True if the cluster has one node. That one must answer whenever it is sound.
     pub is_single: bool,
 }
@@ -96,6 +98,14 @@ impl Stalls {
             let node = &mut self.nodes[slot.at()];
             node.faults -= 1;
             node.since_ns = now_ns;
+        }
+    }
+
+    /// Notes that a session of this node has locked a table.
+    pub fn table_held(&mut self, slot: Slot, now_ns: u64) {
+        let node = self.nodes[slot.at()];
+        if !node.runs || node.faults > 0 || now_ns < node.since_ns + SETTLED_NS {
+            self.stranded_lock_ns = now_ns;
         }
     }
 

@@ -393,7 +393,9 @@ impl Model for SqlModel {
             earlier_parts: Vec::new(),
             answers: Default::default(),
         };
-        self.history.statements.extend(matches!(pending.command, Command::Run(..)).then_some(id));
+        let may_lock =
+            matches!(pending.command, Command::Run(..) | Command::Alter(..) | Command::Truncate(_));
+        self.history.statements.extend(may_lock.then_some(id));
         self.history.pending.insert(id, pending);
     }
 

@@ -424,6 +424,9 @@ impl World {
             if host.machine.as_ref().is_some_and(|machine| machine.awaits_row(since)) {
                 self.judge.stalls.row_awaited_ns[look.slot.at()] = self.now_ns;
             }
+            for holder in host.machine.iter().flat_map(|machine| machine.table_holders()) {
+                self.judge.stalls.table_held(holder, self.now_ns);
+            }
             if whole && (host.destroyed || !host.caught_up) {
                 host.destroyed = false;
                 host.caught_up = true;

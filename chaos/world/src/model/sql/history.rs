@@ -44,7 +44,7 @@ pub struct History {
     pub verdicts: BTreeMap<ProposalId, bool>,
     /// The operations in the log that have only prepared a commit.
     pub preparations: BTreeSet<ProposalId>,
-    /// The requests that run a statement on rows. The locks of one that starves may commit after its answer.
+    /// The requests that run a statement on rows, or change a definition. Their locks and claims may commit after their answers.
     pub statements: BTreeSet<RequestId>,
     pub holders: Holders,
     /// The tables that each piece writes.
@@ -112,7 +112,7 @@ impl History {
                 self.pieces.insert(*seqno, self.written_tables(&op));
             }
 
-            let prepares = is_preparation(&op) || self.is_lock_of_starving(id, &op, store);
+            let prepares = is_preparation(&op) || self.is_lock_of_statement(id, &op, store);
             self.preparations.extend(prepares.then_some(commit.op.id));
             let is_done = matches!(verdict, Verdict::Done { .. }) && !prepares;
             self.verdicts.insert(commit.op.id, is_done);
@@ -149,8 +149,8 @@ impl History {
         Ok(())
     }
 
-    /// Returns whether the operation locks the tables of a statement that keeps losing conflicts.
-    fn is_lock_of_starving(&self, id: RequestId, op: &Op, store: &Store) -> bool {
+    /// Returns whether the operation locks the tables of a statement that keeps losing conflicts, or claims one for a definition.
+    fn is_lock_of_statement(&self, id: RequestId, op: &Op, store: &Store) -> bool {
         self.statements.contains(&id)
             && self.written_tables(op).into_iter().any(|table| store.name_of(table) == Some(named::TABLE))
     }

@@ -67,6 +67,9 @@ impl World {
         }
         let may_be_held = self.runs(c, "files-model") || self.runs(c, "cache-model");
         let asked_ns = if may_be_held { asked_ns.max(self.judge.stalls.long_log_ns) } else { asked_ns };
+        let may_await_table = self.runs(c, "meetings");
+        let asked_ns =
+            if may_await_table { asked_ns.max(self.judge.stalls.stranded_lock_ns) } else { asked_ns };
 
         let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
         let longest_ns = self.judge.stalls.longest_ns;
