@@ -177,6 +177,7 @@ pub struct Sql {
     pub database: String,
     /// Default collation of that database, of new databases, and of connections.
     pub collation: plait_sql::Collation,
+    pub version: plait_sql::ServerVersion,
     /// Memory for the store; 0 means no limit. `None` derives it from the machine.
     pub memory_bytes_max: Option<u64>,
     /// The value of `innodb_snapshot_isolation` with which sessions begin.
@@ -339,6 +340,7 @@ impl Default for Config {
             sql: Sql {
                 database: "shop".to_owned(),
                 collation: plait_sql::Collation::default(),
+                version: plait_sql::ServerVersion::default(),
                 memory_bytes_max: None,
                 snapshot_isolation: true,
                 globals: plait_sql::Globals::default(),

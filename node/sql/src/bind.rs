@@ -20,6 +20,7 @@ mod instant;
 mod json;
 mod keyed;
 mod literal;
+pub(crate) mod marks;
 mod query;
 mod rows;
 mod scaled;
@@ -32,8 +33,9 @@ pub(crate) mod tree;
 pub(crate) mod view;
 mod virtuals;
 pub(crate) mod write;
+pub(crate) mod zoned;
 
-pub(crate) use literal::{number, param_kind};
+pub(crate) use literal::number;
 pub(crate) use query::Query;
 
 pub(crate) use from::too_many_tables;
@@ -94,6 +96,8 @@ pub struct Needs {
     pub skips: bool,
     /// True if it has a locking clause.
     pub has_clause: bool,
+    /// True if one of those is `FOR UPDATE`.
+    pub for_update: bool,
 }
 
 /// The parts of a statement to which its expressions refer by number.
@@ -119,6 +123,8 @@ pub struct Binder<'a, 'e> {
     first_rules: bool,
     /// True for an expression that was stored before version 5 of the rules. All its operators compare JSON as `=` does.
     always_compares_json: bool,
+    /// True for an expression that was stored under version 7 of the rules. It has the values that it would have in a query.
+    seventh_rules: bool,
     /// The zone in which a TIMESTAMP becomes a local time.
     zone: Zone,
     /// The VIRTUAL columns that follow that zone, of each table whose columns were named.
@@ -184,6 +190,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             reach,
             first_rules: false,
             always_compares_json: false,
+            seventh_rules: false,
             frames: vec![Frame::default()],
             scopes: Vec::new(),
             named: None,

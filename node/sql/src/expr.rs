@@ -222,6 +222,10 @@ impl Expr {
         }
     }
 
+    pub fn calls_stored_function(&self) -> bool {
+        self.any(&mut |part| matches!(part.op, Op::Stored(_)))
+    }
+
     pub fn has_subquery(&self) -> bool {
         self.any(&mut |part| matches!(part.op, Op::Subquery(_)))
     }

@@ -24,11 +24,12 @@ pub mod types;
 pub use cast::Target;
 pub use checks::{Checks, WARNINGS_MAX, Warning, out_of_range, truncated};
 pub use choices::CURRENT_INSERT_ID;
-pub use dates::clock::FRACTIONAL_SECONDS;
+pub use dates::clock::{FRACTIONAL_SECONDS, TIMEDIFF_OF_ONE_TYPE};
 pub use dates::{STORED_SECONDS, UTC_NOW};
 pub use encodings::{LENIENT_FROM_BASE64, from_hex};
 pub use numbers::{DECIMAL_DIV, UNSIGNED_DIV};
 pub use operators::Arith;
+pub use texts::{INSTR_BY_BYTES, LOCATE_BY_BYTES};
 
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Form};
 use std::borrow::Cow;

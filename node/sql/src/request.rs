@@ -1,9 +1,10 @@
 //! Requests of a session, and their replies.
 
 use crate::function::Warning;
+pub use crate::param::Param;
 use crate::parse::delimited::{File, WantedFile};
 use plait_base::Seqno;
-use plait_store::{Charset, Collation, ColumnHead, Datum, Isolation, StepResult, TableDef, Value};
+use plait_store::{Charset, Collation, ColumnHead, Isolation, StepResult, TableDef, Value};
 use std::collections::BTreeMap;
 
 /// A request to a session.
@@ -54,37 +55,6 @@ pub enum Request {
         user: String,
         address: String,
     },
-}
-
-/// A value for a `?`.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Param {
-    Null,
-    Int(i64),
-    UInt(u64),
-    /// The bits of a floating-point number.
-    Double(u64),
-    /// The digits of a DECIMAL.
-    Decimal(String),
-    Text(String),
-    Bytes(Vec<u8>),
-}
-
-impl From<Param> for Datum<'static> {
-    fn from(param: Param) -> Datum<'static> {
-        match param {
-            Param::Null => Datum::Null,
-            Param::Int(n) => Datum::Int(n),
-            Param::UInt(n) => Datum::unsigned(n),
-            Param::Double(bits) if !f64::from_bits(bits).is_finite() => Datum::Null,
-            Param::Double(bits) => Datum::Double(f64::from_bits(bits)),
-            Param::Decimal(digits) => {
-                plait_store::Decimal::parse(&digits).map_or_else(|| Datum::text(digits), Datum::Dec)
-            }
-            Param::Text(text) => Datum::text(text),
-            Param::Bytes(bytes) => Datum::Bytes(bytes.into()),
-        }
-    }
 }
 
 /// Description of a prepared statement.
@@ -144,6 +114,7 @@ pub struct Client {
     pub home: String,
     /// The server's default collation. It is also the home database's, until a statement alters that.
     pub collation: Collation,
+    pub version: crate::ServerVersion,
     /// The configured values of system variables. Its time zone is also the zone `SYSTEM`.
     pub globals: crate::Globals,
     /// The number of the collation that the client asked for when it connected; 0 if it asked for none.

@@ -23,7 +23,7 @@ use crate::statement::compiled::Parsed;
 use crate::statement::prepared::{execute, prepare};
 use crate::statement::run::row_count;
 use crate::statement::{Statement, start};
-use plait_store::{Datum, Done, Error, StepResult};
+use plait_store::{Done, Error, StepResult};
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -280,7 +280,7 @@ impl Script {
             let prepared = vars.prepared_statements.get(number)?.clone();
             vars.counts.executed += 1;
             vars.counts.count_text(&prepared.beginning);
-            let params = params.into_iter().map(Datum::from).collect();
+            let params = params.into_iter().map(Into::into).collect();
             return execute(&prepared, params, "mysqld_stmt_execute", vars, ctx).map(Some);
         }
         if self.rest.is_none() {
@@ -331,7 +331,7 @@ impl Script {
             return Ok(Some(action));
         }
         if let Some((query, values)) = local.caching(|local| local.plans.get(&self.sql)) {
-            vars.params = values;
+            vars.params = values.into_iter().map(Into::into).collect();
             return start(query, vars, ctx).map(Some);
         }
         let bulk = (vars.text_modes() == text::Modes::default()).then(|| bulk::cut(&self.sql)).flatten();

@@ -9,6 +9,7 @@
 
 pub(crate) mod change;
 pub(crate) mod insert;
+pub(crate) mod limits;
 
 use crate::bind::stored::Target;
 use crate::bind::write::Assignment;
@@ -97,6 +98,17 @@ pub fn convert(
     number: u64,
 ) -> Result<Value, Error> {
     checks.reads(datum.bytes());
+    let value = converted(column, datum, from, checks, number)?;
+    if checks.limits_columns { limits::fitted(column, value, checks, number) } else { Ok(value) }
+}
+
+fn converted(
+    column: &Column,
+    datum: Datum,
+    from: ColumnType,
+    checks: &Checks,
+    number: u64,
+) -> Result<Value, Error> {
     let mut warn = |code, message| checks.warn("Warning", code, message);
 
     if checks.notes_rounding
@@ -229,6 +241,9 @@ impl RowWrite {
         cx: &mut Cx<'_, '_>,
     ) -> Result<(), Stop> {
         if self.stage == Stage::Defaults {
+            if let Some(refusal) = target.zone_refusal.as_ref().filter(|_| self.event != Event::Delete) {
+                return Err(refusal.clone().into());
+            }
             self.defaults(target, cx.checks)?;
             self.stage = Stage::Before;
         }

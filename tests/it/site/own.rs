@@ -280,10 +280,12 @@ fn a_magento_store_finds_its_modules_and_its_services(site: &Site) {
     let cache = |line: &str| site.plait(&line.split(' ').collect::<Vec<_>>()).ok().out;
     let modes = || cache("cache CONFIG GET repl-ack") + &cache("cache CONFIG GET maxmemory-async-policy");
     assert!(!modes().contains(":async"), "another application stays durable: {}", modes());
+    assert!(site.value("SELECT VERSION()").starts_with("8.4."));
     cache("cache -n 1 SET job queued");
     cache("cache -n 2 SET zc:k:old page");
     let said = site.plait(&["site", "up", "--app", "store"]).ok().err;
     assert!(said.contains("databases 2 and 3; they are async"), "{said}");
+    assert_eq!(site.value("SELECT VERSION()"), "8.0.42-plait");
     assert!(modes().contains("quorum 2:async 3:async") && modes().contains("allkeys-lru"), "{}", modes());
 
     let cdn = |options: &[&str]| fetch(&format!("http://127.0.4.2:{}/", site.base + 80), options);

@@ -21,7 +21,7 @@ pub const IMITATIONS: [(&str, Service); 2] =
 #[derive(Debug, Default, PartialEq)]
 pub struct Choice {
     /// `None`: the cluster keeps its services.
-    services: Option<Vec<Service>>,
+    pub services: Option<Vec<Service>>,
     /// Name, service and text of each of the user's files.
     files: Vec<(&'static str, Service, String)>,
 }

@@ -10,11 +10,13 @@ use crate::level::{Planner, Unit};
 use crate::status::{self, Status, balance};
 use crate::tools::{self, Tools};
 use crate::{cache, preset, scale, seed, variables};
+use plait_control::cluster::Cluster;
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::home::{self, Lock};
 use plait_control::http::Request;
 use plait_control::ops::{down, unit, up};
+use plait_control::real::{self, choice::Choice};
 use plait_control::slot::Slot;
 use plait_control::supervise::Role;
 use plait_control::supervise::plan::{self, Program};
@@ -153,7 +155,7 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     step.done("");
 
     let step = ctx.step("cluster", "starting the cluster");
-    let cluster = up::up(&ctx.silent(), &options.cluster, None).await?;
+    let cluster = up::up(&ctx.silent(), &cluster_options(ctx, &site, &options.cluster), None).await?;
     let mount = cluster.files.map_err(|why| {
         Fail::unfit("the site needs the shared files, and they are not mounted", why)
             .next(ctx.command("doctor"))
@@ -199,6 +201,25 @@ pub async fn up(ctx: &Context, options: &Options) -> Res<Up> {
     let status = status::whole(ctx, &layout).await?;
     step.done("");
     Ok(Up { status, took: began.elapsed(), console: cluster.console.ok() })
+}
+
+/// Magento runs only on the versions of MySQL that it lists, and 2.4.7 lacks 8.4. A version that the user has chosen stays.
+fn cluster_options(ctx: &Context, site: &Site, given: &up::Options) -> up::Options {
+    const KEY: &str = "sql.version";
+    let stored = Cluster::load(&ctx.place).ok();
+    let flags = || given.set.iter().filter_map(|flag| flag.split_once('='));
+
+    let is_chosen = flags().any(|(key, _)| key.trim() == KEY)
+        || given.unset.iter().any(|key| key == KEY)
+        || stored.as_ref().is_some_and(|cluster| cluster.rest.contains_key(KEY));
+    let services = Choice::take(&mut given.set.clone()).ok().and_then(|choice| choice.services);
+    let real = services.or(stored.map(|cluster| cluster.real())).unwrap_or_default();
+
+    let mut options = given.clone();
+    if site.application.kind() == Kind::Magento && !is_chosen && !real.contains(&real::Service::Sql) {
+        options.set.push(format!("{KEY}=8.0.42"));
+    }
+    options
 }
 
 /// Fails if an address is taken that no program of the site has now.

@@ -131,6 +131,7 @@ knobs! {
     "galera_compat" galera_compat: "transactions of this node follow Galera's rules, with lost updates, write skew and stale reads";
     "sql.database" sql.database: "name of the database that exists from the start";
     "sql.collation" sql.collation: "how texts compare unless a statement says otherwise; utf8mb4_bin is by bytes, and a new cluster gets utf8mb4_general_ci";
+    "sql.version" sql.version: "the version of MySQL that clients are told; it changes no answer but that";
     "sql.memory_bytes_max" sql.memory_bytes_max: "memory for rows and keys; beyond it writes get 1114; auto = a share of host.memory_bytes_max, 0 = no bound";
     "sql.innodb_snapshot_isolation" sql.snapshot_isolation: "a write fails (1213) rather than act on a row that is newer than its snapshot; off = as in MySQL, updates can be lost";
     "sql.consecutive_ids" sql.consecutive_ids: "n1 gives ids in steps of one, and no other node may write; `plait up --init-ids` sets it while it loads";

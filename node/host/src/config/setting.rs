@@ -169,6 +169,16 @@ impl Setting for plait_sql::Collation {
     }
 }
 
+impl Setting for plait_sql::ServerVersion {
+    const KIND: &'static str = "a version of MySQL, such as 8.0.42";
+    fn show(&self) -> String {
+        self.to_string()
+    }
+    fn read(text: &str) -> Option<plait_sql::ServerVersion> {
+        plait_sql::ServerVersion::parse(text)
+    }
+}
+
 impl Setting for Slot {
     const KIND: &'static str = "1, 2 or 3";
     fn show(&self) -> String {

@@ -40,6 +40,7 @@ pub(super) fn serve<N: Net>(shared: &Shared, door: Door<N>, tasks: &mut JoinSet<
         database: Some(sql.database.clone()),
         home: sql.database.clone(),
         collation: sql.collation,
+        version: sql.version,
         globals: sql.globals.clone(),
         connections_max: host.connections_max["sql"],
         ..plait_sql::Client::default()

@@ -48,8 +48,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, Sleep, sleep_until, timeout, timeout_at};
 use tokio_rustls::TlsAcceptor;
 
-/// Server version sent in the handshake. Clients parse the leading version number.
-const VERSION: &str = "8.0.42-plait";
 /// Largest buffer that is kept for the next reply.
 const KEPT_BYTES_MAX: usize = 4 << 10;
 const SCRATCH_BYTES: usize = 32 << 10;
@@ -91,6 +89,7 @@ pub struct MysqlDoor {
     slot: Slot,
     database: String,
     collation: store::Collation,
+    version: store::ServerVersion,
     globals: store::Globals,
     users: BTreeMap<String, Stored>,
     brake: Brake,
@@ -121,6 +120,7 @@ impl MysqlDoor {
             slot,
             database: sql.database.clone(),
             collation: sql.collation,
+            version: sql.version,
             globals: sql.globals.clone(),
             users,
             brake: Brake::default(),
@@ -264,7 +264,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
         let mut salt = [0; 20];
         sys::random(&mut salt);
         let packet_bytes_max = shared.packet_bytes_max;
-        let hello = Hello { version: VERSION, connection: place.number(), salt, packet_bytes_max };
+        let version = shared.version.announced();
+        let hello = Hello { version: &version, connection: place.number(), salt, packet_bytes_max };
         let mut out = Vec::new();
         let conn = Connection::open_offering(hello, shared.tls.is_some(), &mut out);
         let (to, answers) = mpsc::unbounded_channel();
@@ -666,6 +667,9 @@ fn param(param: Param, charset: Charset) -> store::Param {
         Param::Int(n) => store::Param::Int(n),
         Param::UInt(n) => store::Param::UInt(n),
         Param::Double(n) => store::Param::Double(n.to_bits()),
+        Param::Date(text) => store::Param::Date(text),
+        Param::DateTime(text) => store::Param::DateTime(text),
+        Param::Time(text) => store::Param::Time(text),
         Param::Decimal(digits) => store::Param::Decimal(digits),
         Param::Text(text) => store::Param::Text(text),
         Param::Bytes(bytes) => store::Param::Bytes(bytes),

@@ -44,6 +44,22 @@ fn name_of(tree: &Ast) -> Result<&[ast::Ident], Error> {
     }
 }
 
+/// Returns whether an interval with this unit has one number, and no fraction.
+fn counts_whole(unit: &Expr) -> bool {
+    unit.as_constant().and_then(Datum::to_text).is_some_and(|unit| unit != "SECOND" && !unit.contains('_'))
+}
+
+/// The function that takes the place of the library's, which older definitions still call.
+fn current_version(name: &str) -> Option<&'static function::Function> {
+    Some(match name {
+        "FROM_BASE64" => &function::LENIENT_FROM_BASE64,
+        "INSTR" => &function::INSTR_BY_BYTES,
+        "LOCATE" => &function::LOCATE_BY_BYTES,
+        "TIMEDIFF" => &function::TIMEDIFF_OF_ONE_TYPE,
+        _ => return None,
+    })
+}
+
 impl Binder<'_, '_> {
     pub(super) fn function(&mut self, call: &ast::Function) -> Result<Expr, Error> {
         let plain = matches!(call.parameters, FunctionArguments::None)
@@ -139,6 +155,12 @@ impl Binder<'_, '_> {
             ("SEC_TO_TIME", [value]) if value.ty.is_text() && !value.ty.is_null() && !self.first_rules => {
                 *value = self.cast(value.take(), function::Target::Double)?;
             }
+            // The fraction of a text is cut off, where that of a number is rounded.
+            ("DATE_ADD" | "DATE_SUB", [_, count, unit]) | ("TIMESTAMPADD", [unit, count, _])
+                if self.is_current() && count.ty.is_text() && !count.ty.is_null() && counts_whole(unit) =>
+            {
+                *count = self.cast(count.take(), function::Target::Signed)?;
+            }
             ("UNIX_TIMESTAMP", [value]) if matches!(value.op, Op::Zoned(_)) => {
                 return self.library_call(&function::STORED_SECONDS, value.take().args);
             }
@@ -159,8 +181,8 @@ impl Binder<'_, '_> {
             Some(Ok(_)) if name == "TIME_TO_SEC" && self.first_rules => {
                 self.library_call(&function::FRACTIONAL_SECONDS, args)
             }
-            Some(Ok(_)) if name == "FROM_BASE64" && self.is_query() => {
-                self.library_call(&function::LENIENT_FROM_BASE64, args)
+            Some(Ok(_)) if let Some(current) = current_version(name).filter(|_| self.is_current()) => {
+                self.library_call(current, args)
             }
             Some(function) => self.library_call(function?, args),
             None => self.stored_call(&TableRef::new(None, name.to_ascii_lowercase()), args),
@@ -184,7 +206,11 @@ impl Binder<'_, '_> {
         }
         if function.takes == Takes::Comparable {
             self.align_instants(&mut args);
+            let compares_texts = self.is_current() && args.iter().any(|arg| arg.ty.is_json());
             self.json_to_text(&mut args)?;
+            for arg in args.iter_mut().filter(|arg| compares_texts && arg.ty.is_number()) {
+                *arg = self.cast(arg.take(), function::Target::Text { chars_max: None, charset: None })?;
+            }
         } else if function.takes == Takes::Compared {
             self.convert_json(&mut args)?;
         }
@@ -205,7 +231,7 @@ impl Binder<'_, '_> {
                 let ty = widest(args.iter().map(|arg| &arg.ty), &name)?;
                 if !ty.is_text() && !ty.is_bytes() {
                     self.unite(args.iter_mut().collect(), &name)?;
-                } else if self.is_query() {
+                } else if self.is_current() {
                     for arg in args.iter_mut().filter(|arg| arg.ty.is_float()) {
                         *arg = self.number(arg.take());
                     }
@@ -232,7 +258,7 @@ impl Binder<'_, '_> {
             _ => ty.collated(collation, strength),
         };
         let ty = match (function.name, &constants[..]) {
-            _ if !self.is_query() => ty,
+            _ if !self.is_current() => ty,
             // Texts among numbers are compared as numbers, and the result is one.
             ("LEAST" | "GREATEST", _) if !ty.is_number() && args.iter().any(|arg| arg.ty.is_number()) => {
                 Type::of(ColumnType::Double)

@@ -4,8 +4,8 @@
 //! numbers.
 //! Not here: the conversions for a comparison (`compare`).
 
+use crate::bind::Binder;
 use crate::bind::instant::{instant, now_as_instant};
-use crate::bind::{Binder, Reach};
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::Arg;
 use crate::function::cast::Target;
@@ -121,7 +121,7 @@ impl Binder<'_, '_> {
                 self.convert(&mut expr, Target::Digits(ColumnType::DateTime { digits: 0 }));
             }
             // A cast sees all bits of a FLOAT(M,D), and not only the digits that its column shows.
-            (Target::Decimal { .. } | Target::Double, ColumnType::Float) if self.reach > Reach::Row => {
+            (Target::Decimal { .. } | Target::Double, ColumnType::Float) if !self.is_older_formula() => {
                 expr = self.converted(expr, Target::Widened);
             }
             (
@@ -183,13 +183,13 @@ impl Binder<'_, '_> {
                 self.converted(digits, Target::Double)
             }
             _ if expr.ty.form == Form::Json => self.converted(expr, Target::JsonScalar),
-            // A stored CHECK keeps its meaning, in which a FLOAT has its decimal digits.
+            // An older CHECK keeps its meaning, in which a FLOAT has its decimal digits.
             _ if (expr.ty.kind, expr.ty.form) == (ColumnType::Float, Form::Plain)
-                && self.reach > Reach::Row =>
+                && !self.is_older_formula() =>
             {
                 self.converted(expr, Target::Widened)
             }
-            _ if expr.ty.kind == ColumnType::Float && self.is_query() => {
+            _ if expr.ty.kind == ColumnType::Float && self.is_current() => {
                 let form = expr.ty.form;
                 let widened = self.converted(expr, Target::Widened);
                 Expr { ty: Type { form, ..widened.ty }, ..widened }
@@ -198,7 +198,7 @@ impl Binder<'_, '_> {
         }
     }
 
-    /// Converts a number that its column shows in a form of its own, for use as a text. A table's definition keeps its
+    /// Converts a number that its column shows in a form of its own, for use as a text. An older definition keeps its
     /// meaning, in which this is not done.
     pub(super) fn as_shown(&self, expr: Expr) -> Expr {
         self.shown_within(expr, u32::MAX)
@@ -208,16 +208,16 @@ impl Binder<'_, '_> {
     fn shown_within(&self, mut expr: Expr, chars_max: u32) -> Expr {
         let scale = if let Form::Scaled { scale, .. } = expr.ty.form { Some(scale) } else { None };
         let width = if expr.ty.form == Form::Year { 4 } else { expr.ty.zeros };
-        let (is_float, is_query) = (expr.ty.kind == ColumnType::Float, self.is_query());
+        let (is_float, is_current) = (expr.ty.kind == ColumnType::Float, self.is_current());
         let is_cramped = expr.ty.kind == ColumnType::Double && chars_max < DOUBLE_CHARS_MAX;
-        if is_query && is_float && (width == 0 || scale.is_some()) {
+        if is_current && is_float && (width == 0 || scale.is_some()) {
             self.convert(&mut expr, Target::Widened);
         }
-        if is_query && (is_float || is_cramped) && (width, scale) == (0, None) {
+        if is_current && (is_float || is_cramped) && (width, scale) == (0, None) {
             let digits = if is_float { FLOAT_DIGITS } else { DOUBLE_DIGITS };
             return self.converted(expr, Target::Fitted { digits, chars_max });
         }
-        if self.reach == Reach::Row || (width, scale) == (0, None) {
+        if self.is_older_formula() || (width, scale) == (0, None) {
             return expr;
         }
         self.converted(expr, Target::Shown { width, scale })
@@ -287,7 +287,7 @@ impl Binder<'_, '_> {
         let ty = widest(values.iter().map(|value| &value.ty), operation)?;
         let ty = self.scaled(ty, values.iter().map(|value| &value.ty), None);
         for value in &mut values {
-            if value.ty.is_float() && !ty.is_number() && self.is_query() {
+            if value.ty.is_float() && !ty.is_number() && self.is_current() {
                 **value = self.as_shown(value.take());
             }
             self.widen(value, &ty);

@@ -113,10 +113,24 @@ impl Binder<'_, '_> {
                 }
                 *part = self.number(part.take());
             }
+            self.meet_as_doubles(parts);
             // Texts among the operands are still compared with each other as texts.
             return Ok(Type::comparing(parts.iter().map(|part| &part.ty), operation).unwrap_or_default());
         }
         Type::comparing(parts.iter().map(|part| &part.ty), operation)
+    }
+
+    /// A decimal is compared with a text as a double, unless only the text is a constant.
+    fn meet_as_doubles(&self, parts: &mut [Expr]) {
+        let frame = self.frames.last().expect("the statement has a frame");
+        let [left, right] = parts else { return };
+        let (number, text) = if left.ty.is_number() { (left, right) } else { (right, left) };
+
+        let is_pair =
+            matches!(number.ty.kind, ColumnType::Decimal { .. }) && text.ty.is_text() && !text.ty.is_null();
+        if is_pair && self.is_current() && (frame.is_constant(number) || !frame.is_constant(text)) {
+            self.convert(number, Target::Double);
+        }
     }
 
     pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
@@ -140,7 +154,7 @@ impl Binder<'_, '_> {
 
     /// Keeps the digits of an exact number from being lost where it is compared with a double.
     fn keep_digits(&self, parts: &mut [Expr]) {
-        if !self.is_query() || !parts.iter().any(|part| part.ty.is_float()) {
+        if !self.is_current() || !parts.iter().any(|part| part.ty.is_float()) {
             return;
         }
 

@@ -287,11 +287,11 @@ impl Binder<'_, '_> {
         };
         let how = if let Op::Arith(how) = op { Some(how) } else { None };
         let is_inexact = |side: &Expr| digits(side.ty.kind).is_none();
-        if how == Some(Arith::Whole) && self.is_query() && (is_inexact(&left) || is_inexact(&right)) {
+        if how == Some(Arith::Whole) && self.is_current() && (is_inexact(&left) || is_inexact(&right)) {
             return self.library_call(&crate::function::DECIMAL_DIV, vec![left, right]);
         }
         let mut kind = how.map_or(UBIGINT, |how| of_arith(how, left.ty.kind, right.ty.kind));
-        if how == Some(Arith::Whole) && kind == UBIGINT && self.is_query() {
+        if how == Some(Arith::Whole) && kind == UBIGINT && self.is_current() {
             return self.library_call(&crate::function::UNSIGNED_DIV, vec![left, right]);
         }
         if how == Some(Arith::Sub)
@@ -425,7 +425,7 @@ impl Binder<'_, '_> {
         let inner = self.expr(inner)?;
         let (own, wanted) = (inner.ty.collation.charset(), collation.charset());
         let strong = inner.ty.is_bytes() || (inner.ty.is_text() && inner.ty.strength <= Strength::Column);
-        if strong && own != wanted && self.reach > super::Reach::Row && collation != Collation::BINARY {
+        if strong && own != wanted && !self.is_older_formula() && collation != Collation::BINARY {
             let message =
                 format!("COLLATION '{}' is not valid for CHARACTER SET '{}'", collation.name(), own.name());
             return refuse(1253, "42000", message);

@@ -24,6 +24,11 @@ impl Binder<'_, '_> {
         if keys.iter().any(|key| key.any(&mut |part| part.as_column().is_some_and(is_aggregate))) {
             return refuse(1056, "42000", "Can't group on an aggregate");
         }
+        if rollup
+            && keys.iter().enumerate().any(|(at, key)| keys[..at].iter().any(|earlier| earlier.same(key)))
+        {
+            return crate::bind::unsupported("ROLLUP with one key twice");
+        }
         let mut keys: Vec<_> = keys.into_iter().map(|key| (self.column(), key)).collect();
         let may_be_empty = keys.is_empty() || rollup;
         for item in

@@ -6,7 +6,7 @@
 //! Invariant: the value of an expression of the type TIMESTAMP is in UTC. Its local time has the type DATETIME.
 //! Not here: the conversions for a column (`write::convert`) and for the client (`statement::results`).
 
-use crate::bind::{Binder, Reach};
+use crate::bind::Binder;
 use crate::expr::{Expr, Op, Type};
 use crate::function::{self, Target};
 use plait_store::ColumnType;
@@ -58,13 +58,13 @@ impl Binder<'_, '_> {
     }
 
     /// Like [`align_zones`](Binder::align_zones), for the possible results of an expression. TIMESTAMPs also get the same
-    /// digits, so that the result is one too. A table's definition keeps its meaning, in which that is not done.
+    /// digits, so that the result is one too. An older definition keeps its meaning, in which that is not done.
     pub(super) fn align_instants<E: BorrowMut<Expr>>(&self, values: &mut [E]) {
         self.align_zones(values);
 
         let kinds =
             values.iter().map(E::borrow).filter(|value| !value.ty.is_null()).map(|value| value.ty.kind);
-        if self.reach == Reach::Row || !kinds.clone().all(ColumnType::is_timestamp) {
+        if self.is_older_formula() || !kinds.clone().all(ColumnType::is_timestamp) {
             return;
         }
 

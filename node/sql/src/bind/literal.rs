@@ -6,22 +6,9 @@ use crate::execute::eval::held;
 use crate::expr::{Expr, Op, Strength, Type};
 use crate::function::cast::Target;
 use crate::function::from_hex;
+use crate::param::Argument;
 use plait_store::{Charset, Collation, ColumnType, DIGITS_MAX, Datum, Decimal, Error, Fit, Moment, Time};
 use sqlparser::ast;
-
-/// The length that a text or binary parameter is said to have. Its real length is not part of its type, so that one plan
-/// serves all values.
-const PARAM_LENGTH: u32 = 16_383;
-
-/// The type of a parameter with this value.
-pub fn param_kind(datum: &Datum) -> Option<ColumnType> {
-    match datum {
-        Datum::Null => None,
-        Datum::Text(_) => Some(ColumnType::Text { chars_max: PARAM_LENGTH }),
-        Datum::Bytes(_) => Some(ColumnType::Bytes { bytes_max: PARAM_LENGTH }),
-        other => Some(crate::function::types::of_datum(other)),
-    }
-}
 
 impl Binder<'_, '_> {
     /// A constant. If it is a text, it has the connection's collation.
@@ -68,12 +55,14 @@ impl Binder<'_, '_> {
 
     fn param(&mut self, name: &str) -> Result<Expr, Error> {
         let at = name.strip_prefix('?').and_then(|number| number.parse::<usize>().ok());
-        let Some((at, datum)) = at.and_then(|at| Some((at, self.env.vars.params.get(at)?.clone()))) else {
+        let Some((at, Argument { datum, kind })) =
+            at.and_then(|at| Some((at, self.env.vars.params.get(at)?.clone())))
+        else {
             return Err(Error::Syntax {
                 why: "a placeholder stands in a statement that was not prepared".into(),
             });
         };
-        let ty = match param_kind(&datum) {
+        let ty = match kind {
             Some(kind) => Type::of(kind).collated(self.env.vars.connection_collation(), Strength::Literal),
             None => Type::of_datum(&datum),
         };

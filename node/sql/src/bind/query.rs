@@ -158,6 +158,7 @@ impl Binder<'_, '_> {
             return refuse(3569, "HY000", why);
         }
         self.needs.has_clause |= !query.locks.is_empty();
+        self.needs.for_update |= query.locks.iter().any(|clause| clause.lock_type == ast::LockType::Update);
         self.needs.skips |=
             query.locks.iter().any(|clause| clause.nonblock == Some(ast::NonBlock::SkipLocked));
         self.nested(QUERY_LEVELS, |binder| {

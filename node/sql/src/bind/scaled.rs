@@ -68,7 +68,7 @@ impl Binder<'_, '_> {
         operands: impl IntoIterator<Item = &'t Type> + Clone,
         how: Option<Arith>,
     ) -> Type {
-        if !ty.is_float() || !self.is_query() {
+        if !ty.is_float() || !self.is_current() {
             return ty;
         }
         let Some(mut scale) = common_scale(operands.clone(), scale_of) else { return ty };
@@ -92,7 +92,7 @@ impl Binder<'_, '_> {
     pub(super) fn compared_scale(&self, sides: &[Expr]) -> Option<u8> {
         let scale_of =
             |ty: &Type| if let Rounding::Places(places) = ty.rounding { Some(places) } else { scale_of(ty) };
-        common_scale(sides.iter().map(|side| &side.ty), scale_of).filter(|_| self.is_query())
+        common_scale(sides.iter().map(|side| &side.ty), scale_of).filter(|_| self.is_current())
     }
 
     /// Gives the sides of a comparison equal bits if they are equal at their scale. A table's DOUBLE(m,d) and an integer

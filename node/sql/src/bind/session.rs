@@ -6,7 +6,6 @@
 use crate::bind::call::wrong_count;
 use crate::bind::{Binder, Reach, cluster, refuse};
 use crate::expr::{Expr, Op, Strength, Type};
-use crate::session::vars::VERSION;
 use plait_base::{BootEpoch, ProposalId, Seqno, Slot};
 use plait_store::{Datum, Error};
 use sqlparser::ast::{Expr as Ast, Ident};
@@ -80,7 +79,7 @@ impl Binder<'_, '_> {
             "FOUND_ROWS" => Datum::unsigned(vars.state.found_rows),
             "LAST_INSERT_ID" => Datum::Int(vars.state.last_insert_id),
             "ROW_COUNT" => Datum::Int(vars.state.row_count),
-            "VERSION" => Datum::text(VERSION),
+            "VERSION" => Datum::text(self.env.vars.client.version.announced()),
             "WSREP_LAST_SEEN_GTID" => gtid(Some(ctx.applied)),
             "WSREP_LAST_WRITTEN_GTID" => gtid(vars.last_written),
             // The outcome of a transaction, by the id that error 1180 has reported.

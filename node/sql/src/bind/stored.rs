@@ -3,7 +3,7 @@
 use crate::bind::altered::Assigned;
 use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::tree::Table;
-use crate::bind::{Binder, Reach, refuse};
+use crate::bind::{Binder, Reach, refuse, zoned};
 use crate::expr::{Expr, Op, Type};
 use crate::function::Checks;
 use crate::parse::complete::{self, Findings};
@@ -17,7 +17,7 @@ use crate::session::mode::SqlMode;
 use crate::session::vars::Vars;
 use plait_base::{Now, Slot};
 use plait_store::check::Condition;
-use plait_store::{Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value, Zone};
+use plait_store::{Charset, Check, Collation, ColumnHead, Datum, Error, Event, TableDef, Value, Zone};
 use sqlparser::ast::Expr as Ast;
 use std::sync::Arc;
 
@@ -31,19 +31,28 @@ pub struct Target {
     pub generated: Vec<(usize, Expr)>,
     /// Each trigger, with its event and whether it runs before it.
     pub triggers: Vec<(Event, bool, Arc<Program>)>,
+    /// The error for an insert or an update, if the table's definition would need the session's time zone.
+    pub zone_refusal: Option<Error>,
 }
 
 impl Binder<'_, '_> {
-    /// Returns whether this is no expression of a table's definition. Every node evaluates those, and keys hold their
-    /// values, so they must keep the results that they have always had.
-    pub(super) fn is_query(&self) -> bool {
-        self.reach > Reach::Clock
+    /// Returns false for an expression that a table has had since before version 7 of the rules. Every node evaluates those,
+    /// and keys hold their values, so they must keep the results that they have always had.
+    pub(super) fn is_current(&self) -> bool {
+        self.reach > Reach::Clock || self.seventh_rules
+    }
+
+    /// Returns whether this is such an older expression, and no default.
+    pub(super) fn is_older_formula(&self) -> bool {
+        self.reach == Reach::Row && !self.seventh_rules
     }
 
     /// Binds what a table needs for being written.
     pub fn target(&mut self, table: Table) -> Result<Target, Error> {
         let info = Arc::clone(&table.info);
-        let mut target = Target { table, defaults: Vec::new(), generated: Vec::new(), triggers: Vec::new() };
+        let (defaults, generated, triggers) = Default::default();
+        let zone_refusal = zoned::admit(&info.def, &self.zone).err();
+        let mut target = Target { table, defaults, generated, triggers, zone_refusal };
         for (at, column) in info.def.columns.iter().enumerate() {
             if let Some(text) = &column.default_expr {
                 target.defaults.push((at, default(&info.def, at, text, &self.zone)?));
@@ -139,6 +148,10 @@ fn bound(
         let (rules, _) = ExpressionRules::split(text);
         binder.first_rules = rules == ExpressionRules::First;
         binder.always_compares_json = rules < ExpressionRules::Fifth;
+        binder.seventh_rules = rules >= ExpressionRules::Seventh;
+        if binder.seventh_rules {
+            binder.env.vars.exchange_rules(SqlMode::default(), Charset::Utf8mb4.default_collation());
+        }
         let expr = binder.over_row(heads(def), &def.name, &stored_expr(text)?, clause)?;
         let expr = then(binder, expr);
         Ok(if binder.first_rules {
@@ -147,43 +160,6 @@ fn bound(
             expr
         })
     })
-}
-
-/// The rules of a stored expression, if it can have other values under the newest rules.
-pub fn needed_rules(def: &TableDef, stored: &str) -> Option<ExpressionRules> {
-    let (rules, text) = ExpressionRules::split(stored);
-    if rules == ExpressionRules::NEWEST {
-        return None;
-    }
-
-    let bind = |text: &str| bound(def, text, (Reach::Clock, ""), &Zone::default(), |_, expr| expr);
-    let old = bind(stored).ok()?;
-    let differs = match bind(&ExpressionRules::NEWEST.stored(text)) {
-        Ok(new) if rules == ExpressionRules::First => !old.args[0].same(&new) || new.any(&mut reads_rules),
-        Ok(new) => !old.same(&new),
-        Err(_) => true,
-    };
-    differs.then_some(rules)
-}
-
-/// Returns whether an operator's value can depend on [`Checks::first_rules`].
-fn reads_rules(part: &Expr) -> bool {
-    const OF_DATES: &str = "YEAR QUARTER MONTH MONTHNAME DAY DAYOFMONTH TIME HOUR MINUTE SECOND MICROSECOND TIMEDIFF ADDTIME SUBTIME TIMESTAMP";
-    let parses = |arg: &Expr| !plait_store::is_moment(arg.ty.kind);
-    match &part.op {
-        Op::Call(call) => match call.function.name {
-            "FIELD" | "JSON_MERGE_PATCH" => true,
-            "DATE_FORMAT" | "TIME_FORMAT" => parses(&part.args[0]),
-            "EXTRACT" => parses(&part.args[1]),
-            name => {
-                name.starts_with("REGEXP_")
-                    || OF_DATES.split(' ').any(|it| it == name) && part.args.iter().any(parses)
-            }
-        },
-        Op::Cast(_) if part.ty.kind.is_time() => parses(&part.args[0]),
-        Op::Cast(_) => part.ty.is_text() && part.args[0].ty.is_bytes(),
-        _ => false,
-    }
 }
 
 /// Binds the expression of a key.
@@ -215,6 +191,11 @@ pub(super) fn default(def: &TableDef, at: usize, text: &str, zone: &Zone) -> Res
     bound(def, text, (Reach::Clock, "DEFAULT"), zone, |binder, expr| {
         binder.assignable(expr, def.columns[at].kind)
     })
+}
+
+/// Binds a CHECK for a writer in this zone.
+pub(super) fn condition(def: &TableDef, text: &str, zone: &Zone) -> Result<Expr, Error> {
+    bound(def, text, (Reach::Row, "CHECK"), zone, |binder, expr| binder.number(expr))
 }
 
 /// Refuses a generated column or a computed default whose expression is not allowed.
@@ -271,9 +252,7 @@ pub fn compile_check(def: &TableDef, check: &Check) -> Result<Arc<dyn Condition>
     Ok(match (check.computes(), &def.clock) {
         (Some(at), Some(clock)) => Arc::new(Assigned::compile(def, at, text, clock)?),
         (Some(at), None) => Arc::new(Formula(computed(def, at, text, Reach::Row)?)),
-        (None, _) => Arc::new(bound(def, text, (Reach::Row, "CHECK"), &Zone::default(), |binder, expr| {
-            binder.number(expr)
-        })?),
+        (None, _) => Arc::new(condition(def, text, &Zone::default())?),
     })
 }
 

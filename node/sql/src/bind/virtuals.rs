@@ -4,8 +4,7 @@
 //! column that it reads.
 
 use crate::bind::Binder;
-use crate::bind::coerce::reads_clock;
-use crate::bind::stored::computed_in;
+use crate::bind::zoned::local_columns;
 use crate::expr::virtuals::{Formulas, LocalColumn};
 use crate::expr::{ColumnId, Expr, Op, Type};
 use plait_store::{TableInfo, Zone};
@@ -14,22 +13,11 @@ use std::sync::Arc;
 
 /// Binds the columns of a table that have other values in `zone` than in UTC.
 fn formulas(info: &Arc<TableInfo>, zone: &Zone) -> Formulas {
-    let mut exprs: Vec<Option<Expr>> = Vec::new();
-    for (at, column) in info.def.columns.iter().enumerate() {
-        let generated = column.generated.as_ref().filter(|generated| !generated.stored && !column.hidden);
-        let expr = generated.and_then(|generated| computed_in(&info.def, at, &generated.text, zone).ok());
-
-        let is_local = |id: ColumnId| exprs.get(id).is_some_and(Option::is_some);
-        let follows_zone = |expr: &Expr| {
-            expr.ty.kind.is_timestamp() != column.kind.is_timestamp()
-                || expr.any(&mut |part| {
-                    matches!(part.op, Op::Zoned(_))
-                        || reads_clock(part)
-                        || part.as_column().is_some_and(is_local)
-                })
-        };
-        exprs.push(expr.filter(follows_zone));
-    }
+    let is_virtual = |at: usize| {
+        let column = &info.def.columns[at];
+        !column.hidden && column.generated.as_ref().is_some_and(|generated| !generated.stored)
+    };
+    let exprs = local_columns(&info.def, zone, is_virtual);
     Formulas { info: Arc::clone(info), exprs }
 }
 

@@ -67,8 +67,13 @@ pub enum Given {
     Values(Vec<Vec<Option<Expr>>>),
     /// The rows are still text; see [`crate::parse::bulk`].
     Bulk,
-    /// The rows of the statement's query. Its last items are these columns, which ON DUPLICATE KEY UPDATE reads.
-    Query(Vec<ColumnId>),
+    /// The rows of the statement's query.
+    Query {
+        /// Its last items are these columns, which `late` and ON DUPLICATE KEY UPDATE read.
+        carried: Vec<ColumnId>,
+        /// The values that are evaluated only when their row is written, in place of their items.
+        late: Vec<Option<Expr>>,
+    },
 }
 
 /// UPDATE or DELETE. The statement's query finds the rows.
@@ -80,6 +85,8 @@ pub struct Change {
     pub ignore: bool,
     /// True if the query can find a row more than once.
     pub joined: bool,
+    /// The columns that the assignments read, if those are evaluated only when their row is written.
+    pub late: Option<Vec<ColumnId>>,
     pub addition: Option<crate::contention::addition::Shape>,
 }
 
@@ -213,10 +220,16 @@ impl Binder<'_, '_> {
         self.assigns |= !info.def.triggers.is_empty()
             && matches!(&insert.rows, syntax::Rows::Values(rows) if rows.len() > 1);
         let mut columns = columns_of(insert, &info)?;
-        let (mut block, mut source) = (Block::default(), Names::default());
+        let (mut block, mut source, mut late) = (Block::default(), Names::default(), Vec::new());
         if let syntax::Rows::Query(query) = &insert.rows {
             let heads;
+            let (name, _) = self.needs.tables.pop().expect("the table was just looked up");
             Query { block, names: source, heads } = self.query(query)?;
+            let reads_target = self.needs.tables.iter().any(|(other, _)| *other == name);
+            if !reads_target {
+                self.needs.tables.push((name, table.clone()));
+            }
+
             if insert.by_name {
                 columns = heads.iter().map(|head| place_of(&info, &head.name)).collect::<Result<_, _>>()?;
             }
@@ -225,6 +238,12 @@ impl Binder<'_, '_> {
             }
             for (item, at) in block.items.iter_mut().zip(&columns) {
                 *item = self.for_column(item.take(), &info.def.columns[*at])?;
+            }
+
+            // MySQL streams such a query, so a stored function sees the rows that are inserted so far.
+            let is_streamed = !reads_target && block.grouping.is_none() && !block.distinct;
+            if is_streamed && block.items.iter().any(Expr::calls_stored_function) {
+                late.extend(block.items.iter_mut().map(|item| item.is_volatile().then(|| item.take())));
             }
         }
         let (new, names) = self.one_table(&table, &insert.table.name)?;
@@ -235,7 +254,7 @@ impl Binder<'_, '_> {
                 each.collect::<Result<_, _>>().map(Given::Values)
             }
             syntax::Rows::Bulk(_) => Ok(Given::Bulk),
-            syntax::Rows::Query(_) => Ok(Given::Query(Vec::new())),
+            syntax::Rows::Query(_) => Ok(Given::Query { carried: Vec::new(), late }),
         })?;
         let in_new =
             |part: &Expr| part.as_column().is_some_and(|id| (new..new + info.heads.len()).contains(&id));
@@ -256,9 +275,31 @@ impl Binder<'_, '_> {
             if block.grouping.is_some() || block.distinct {
                 source = Names::default();
             }
-            self.on_duplicate(insert, &mut bound, scope.names.offers[0].clone(), source, &mut block)?;
+            self.on_duplicate(insert, &mut bound, scope.names.offers[0].clone(), source)?;
+        }
+        if let Given::Query { carried, late } = &mut bound.rows {
+            let assigned = bound.on_duplicate.iter().filter_map(|assignment| assignment.value.as_ref());
+            self.carry(late.iter().flatten().chain(assigned), new, carried);
+            block.items.extend(carried.iter().map(|id| Expr::column(*id, Type::truth())));
         }
         Ok((Effect::Insert(Box::new(bound)), block))
+    }
+
+    /// Adds the columns before `end` that these values read, and that differ from row to row.
+    fn carry<'v>(
+        &mut self,
+        values: impl Iterator<Item = &'v Expr>,
+        end: ColumnId,
+        carried: &mut Vec<ColumnId>,
+    ) {
+        let frame = self.frame();
+        for value in values {
+            value.columns(&mut |id| {
+                if id < end && frame.input(id).is_none() && !carried.contains(&id) {
+                    carried.push(id);
+                }
+            });
+        }
     }
 
     /// Gives a table's columns ids, without reading it. Returns the first, and the names.
@@ -343,7 +384,6 @@ impl Binder<'_, '_> {
         bound: &mut Insert,
         new: Offer,
         mut around: Names,
-        block: &mut Block,
     ) -> Result<(), Error> {
         let table = bound.target.table.clone();
         let (old, names) = self.one_table(&table, &insert.table.name)?;
@@ -373,17 +413,6 @@ impl Binder<'_, '_> {
                 Ok(set)
             })
         })?;
-        if let Given::Query(carried) = &mut bound.rows {
-            let frame = self.frame();
-            for value in set.iter().filter_map(|assignment| assignment.value.as_ref()) {
-                value.columns(&mut |id| {
-                    if id < bound.new && frame.input(id).is_none() && !carried.contains(&id) {
-                        carried.push(id);
-                    }
-                });
-            }
-            block.items.extend(carried.iter().map(|id| Expr::column(*id, Type::truth())));
-        }
         (bound.old, bound.on_duplicate) = (old, set);
         Ok(())
     }
@@ -432,8 +461,14 @@ impl Binder<'_, '_> {
                 );
             }
             let mut block = Block { joins, ..Block::default() };
-            let mut change =
-                Change { tables: Vec::new(), set: None, ignore: choice.ignore, joined, addition: None };
+            let mut change = Change {
+                tables: Vec::new(),
+                set: None,
+                ignore: choice.ignore,
+                joined,
+                late: None,
+                addition: None,
+            };
             binder.within(names, 0, "where clause", |binder| {
                 if let Some(filter) = &choice.filter {
                     binder.filter(filter, &mut block.joins)?;
@@ -453,6 +488,12 @@ impl Binder<'_, '_> {
             let mut kept: Vec<ColumnId> = change.tables.iter().map(|table| table.key).collect();
             let values = change.set.iter().flatten().filter_map(|assignment| assignment.value.as_ref());
             values.for_each(|value| value.columns(&mut |id| kept.push(id)));
+            let values = change.set.iter().flatten().filter_map(|assignment| assignment.value.as_ref());
+            if !joined && values.clone().any(Expr::calls_stored_function) {
+                let mut read = Vec::new();
+                binder.carry(values, change.tables[0].key, &mut read);
+                change.late = Some(read);
+            }
             block.items = kept.into_iter().map(|id| Expr::column(id, Type::truth())).collect();
             change.addition = crate::contention::addition::Shape::of(&change, &block, binder.frame());
             Ok((Effect::Change(Box::new(change)), block))

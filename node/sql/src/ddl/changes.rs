@@ -52,6 +52,9 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     let Altered { draft, mut cells, .. } = altered;
     let mut def = catalogue::normal(crate::compile_check, &draft.finished(it.vars)?)?;
     recompute(old, &def, &mut cells);
+    if it.store.rows_about(info.id) > 0 {
+        check_conversions(old, &def, &cells)?;
+    }
     if let Some(at) = def.auto_increment {
         def.numbers_zeros = matches!(cells[at], Source::Column(from) if old.auto_increment != Some(from))
             && !it.vars.mode().has(SqlMode::NO_AUTO_VALUE_ON_ZERO)
@@ -81,6 +84,23 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     // An unchanged definition does not imply unchanged values: a column may have been dropped and added again.
     let keeps_values = cells.iter().enumerate().all(|(at, source)| *source == Source::Column(at));
     Ok((def != *old || !keeps_values).then(|| it.replace(&info, def, Some(cells))))
+}
+
+/// Refuses the changes of a type that would give other values than in MySQL.
+fn check_conversions(old: &TableDef, new: &TableDef, cells: &[Source]) -> Result<(), Error> {
+    for (cell, to) in cells.iter().zip(&new.columns) {
+        let Source::Column(at) = *cell else { continue };
+        let from = &old.columns[at];
+        let what = match (from.form, to.form) {
+            (_, Form::Year) if plait_store::is_moment(from.kind) => "a date or time into a YEAR",
+            (Form::Bit(_), form) if long(to.kind) || form == Form::Tiny => "a BIT into a TEXT or BLOB",
+            _ => continue,
+        };
+        return crate::parse::cursor::unsupported(format!(
+            "changing {what} (add a column, and fill it with UPDATE)"
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether the new values of a column can depend on the session's time zone.
@@ -186,7 +206,7 @@ impl Altered<'_> {
         self.cells.push(match (&syntax.default, &column.default) {
             _ if syntax.auto_increment || syntax.generated.is_some() => Source::Computed,
             (Some(DefaultValue::Expression(_)), _) => Source::Computed,
-            (Some(DefaultValue::Now), _) => {
+            (Some(DefaultValue::Now(_)), _) => {
                 let checks =
                     Checks::new(true, Default::default(), it.vars.zone().clone(), it.vars.now(it.ctx), 0);
                 Source::Value(stamp(&column, &checks))

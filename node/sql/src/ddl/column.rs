@@ -60,14 +60,21 @@ fn is_stamp(kind: ColumnType) -> bool {
     matches!(kind, ColumnType::DateTime { .. } | ColumnType::Timestamp { .. })
 }
 
+/// Returns whether `NOW(digits)` has fewer digits than its column, which MySQL refuses. Without any, it gets those of the column.
+fn cuts_digits(digits: u64, kind: ColumnType) -> bool {
+    (1..kind.fraction().into()).contains(&digits)
+}
+
 /// The definition of a column, without its expressions: those need the names of all columns.
 pub fn defined(syntax: &ColumnSyntax, table: Collation, vars: &Vars) -> Result<Column, Error> {
     let mut column = typed(&syntax.written, table, vars.defaults())?;
     let name = &column.name;
-    if syntax.on_update && !is_stamp(column.kind) {
+    if syntax.on_update.is_some_and(|digits| !is_stamp(column.kind) || cuts_digits(digits, column.kind)) {
         return Err(refuse(1294, "HY000", format!("Invalid ON UPDATE clause for '{name}' column")));
     }
-    if syntax.generated.is_some() && (syntax.default.is_some() || syntax.auto_increment || syntax.on_update) {
+    if syntax.generated.is_some()
+        && (syntax.default.is_some() || syntax.auto_increment || syntax.on_update.is_some())
+    {
         let message = "Incorrect usage of DEFAULT, AUTO_INCREMENT or ON UPDATE and generated column";
         return Err(refuse(1221, "HY000", message));
     }
@@ -82,8 +89,10 @@ pub fn constant(column: &Column, value: &DefaultValue, vars: &Vars) -> Result<Op
     let bad = || refuse(1067, "42000", format!("Invalid default value for '{}'", column.name));
     let is_string = matches!(column.kind, ColumnType::Text { .. } | ColumnType::Bytes { .. });
     let datum = match value {
-        DefaultValue::Now if !is_stamp(column.kind) => return Err(bad()),
-        DefaultValue::Now | DefaultValue::Expression(_) => return Ok(None),
+        DefaultValue::Now(digits) if !is_stamp(column.kind) || cuts_digits(*digits, column.kind) => {
+            return Err(bad());
+        }
+        DefaultValue::Now(_) | DefaultValue::Expression(_) => return Ok(None),
         DefaultValue::Literal(datum) => datum.clone(),
         DefaultValue::Bits(bytes) if is_string => Datum::Bytes(bytes.clone().into()),
         DefaultValue::Bits(bytes) => {
@@ -105,7 +114,9 @@ pub fn constant(column: &Column, value: &DefaultValue, vars: &Vars) -> Result<Op
         Value::Null if column.nullable => Ok(None),
         Value::Null => Err(bad()),
         Value::Text(local) if matches!(column.kind, ColumnType::Timestamp { .. }) => {
-            Ok(Some(Value::Text(vars.zone().to_utc(&local))))
+            let utc = vars.zone().to_utc(&local);
+            let fits = crate::write::limits::is_timestamp(&utc) || vars.client.backup_rules.is_some();
+            if fits { Ok(Some(Value::Text(utc))) } else { Err(bad()) }
         }
         value => Ok(Some(value)),
     }

@@ -90,7 +90,8 @@ impl Draft {
     /// Adds everything but the type that is declared with the column at position `at`.
     pub fn attach(&mut self, at: usize, syntax: &ColumnSyntax, vars: &Vars) -> Result<(), Error> {
         let name = self.def.columns[at].name.clone();
-        let (default, on_update) = (matches!(syntax.default, Some(DefaultValue::Now)), syntax.on_update);
+        let (default, on_update) =
+            (matches!(syntax.default, Some(DefaultValue::Now(_))), syntax.on_update.is_some());
         self.def.stamps.retain(|stamp| stamp.column != at);
         if default || on_update {
             self.def.stamps.push(Stamp { column: at, default, on_update });
@@ -131,7 +132,7 @@ impl Draft {
         if let Some(DefaultValue::Expression(value)) = value {
             self.expressions.push((Some(column.name.clone()), Role::Default, value.clone()));
         }
-        let default = matches!(value, Some(DefaultValue::Now));
+        let default = matches!(value, Some(DefaultValue::Now(_)));
         let on_update = self.def.stamps.iter().any(|stamp| stamp.column == at && stamp.on_update);
         self.def.stamps.retain(|stamp| stamp.column != at);
         if default || on_update {
@@ -367,6 +368,7 @@ impl Draft {
             return Err(refuse(3750, "HY000", message));
         }
         crate::bind::stored::check_computed(&def)?;
+        crate::bind::zoned::admit(&def, vars.zone())?;
         Ok(def)
     }
 }

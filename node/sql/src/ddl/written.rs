@@ -2,7 +2,7 @@
 //!
 //! Parsing the output gives the same definition again. Dumps rely on this.
 
-use crate::bind::stored::needed_rules;
+use crate::bind::marks::{Purpose, needed_rules};
 use crate::ddl::routine::{Direction, Routine, word};
 use crate::ddl::{LONGTEXT, MEDIUMTEXT, TEXT, long};
 use crate::parse::complete::shown;
@@ -184,8 +184,8 @@ pub fn extra(def: &TableDef, at: usize) -> String {
 }
 
 /// A stored expression as a statement defines it again.
-fn expression(def: &TableDef, text: &str) -> String {
-    match needed_rules(def, text) {
+fn expression(def: &TableDef, text: &str, purpose: Purpose) -> String {
+    match needed_rules(def, text, purpose) {
         Some(rules) => format!("/*{}*/ {}", rules.comment(), shown(text)),
         None => shown(text),
     }
@@ -200,7 +200,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     if let Some(generated) = &column.generated {
         line += &format!(
             " GENERATED ALWAYS AS ({}) {}",
-            expression(def, &generated.text),
+            expression(def, &generated.text, Purpose::Generated(at)),
             if generated.stored { "STORED" } else { "VIRTUAL" }
         );
     }
@@ -217,7 +217,9 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     let stamp = def.stamps.iter().find(|stamp| stamp.column == at);
     match (&column.default_expr, default_value(column, vars)) {
         _ if stamp.is_some_and(|stamp| stamp.default) => line += &format!(" DEFAULT {}", now(column.kind)),
-        (Some(computed), _) => line += &format!(" DEFAULT ({})", expression(def, computed)),
+        (Some(computed), _) => {
+            line += &format!(" DEFAULT ({})", expression(def, computed, Purpose::Default(at)))
+        }
         (_, Some(bits)) if matches!(column.form, Form::Bit(_)) => line += &format!(" DEFAULT {bits}"),
         (_, Some(value)) => line += &format!(" DEFAULT {}", literal(&value)),
         // MySQL omits `DEFAULT NULL` for TEXT and BLOB.
@@ -232,7 +234,7 @@ fn column_line(def: &TableDef, at: usize, vars: &Vars) -> String {
     }
     line += &comment(&column.comment, " ");
     for check in def.checks.iter().filter(|check| check.column == Some(at) && !has_own_name(def, check)) {
-        line += &format!(" CHECK ({})", expression(def, &check.condition));
+        line += &format!(" CHECK ({})", expression(def, &check.condition, Purpose::Check));
     }
     line
 }
@@ -250,8 +252,10 @@ pub fn is_spatial(def: &TableDef, index: &IndexDef) -> bool {
 fn key_parts(def: &TableDef, index: &IndexDef) -> String {
     let part = |part: &IndexPart| {
         let column = &def.columns[part.column];
-        let name = crate::ddl::hidden::expression(column)
-            .map_or_else(|| quoted(&column.name), |text| format!("({})", shown(text)));
+        let name = crate::ddl::hidden::expression(column).map_or_else(
+            || quoted(&column.name),
+            |text| format!("({})", expression(def, text, Purpose::Generated(part.column))),
+        );
         let name = if part.prefix == 0 || is_spatial(def, index) {
             name
         } else {
@@ -290,7 +294,7 @@ pub fn show_create(def: &TableDef, next_id: Option<i64>, vars: &Vars) -> String 
         lines.push(format!(
             "CONSTRAINT {} CHECK ({})",
             quoted(&check.name),
-            expression(def, &check.condition)
+            expression(def, &check.condition, Purpose::Check)
         ));
     }
     let (name, body) = (quoted(names::bare(&def.name)), lines.join(",\n  "));

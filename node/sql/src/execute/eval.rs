@@ -174,9 +174,12 @@ fn unary<'a>(expr: &Expr, datum: Datum<'a>, checks: &Checks) -> Result<Datum<'a>
 
 fn unsigned<'a, S: Surroundings>(shown: &str, sum: &'a Expr, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
     let datum = sum.eval(row, s)?;
-    if matches!(datum, Datum::Int(0..))
-        || datum.exact().and_then(|n| n.as_whole()).is_none_or(|n| u64::try_from(n).is_ok())
-    {
+    // Stored definitions have always let a result beyond 127 bits pass.
+    let fits = |n: plait_store::Decimal| match n.as_whole() {
+        Some(n) => u64::try_from(n).is_ok(),
+        None => n.scale() > 0 || s.checks().evaluates_definition(),
+    };
+    if matches!(datum, Datum::Int(0..)) || datum.exact().is_none_or(fits) {
         return Ok(datum);
     }
     // A literal may have become a parameter, whose value the text lacks.

@@ -29,6 +29,8 @@ pub struct Checks {
     pub divides_silently: bool,
     /// True in a stored program, where a handler may take the note that a decimal was rounded.
     pub notes_rounding: bool,
+    /// True if an assigned value must be within MySQL's limits for its column (`write::limits`).
+    pub limits_columns: bool,
     pub zone: Zone,
     /// The zone that the name `SYSTEM` stands for.
     pub system_zone: Zone,
@@ -95,7 +97,7 @@ impl Checks {
     }
 
     /// True while an expression of a table's definition is evaluated. Log entries depend on its value.
-    pub(super) fn evaluates_definition(&self) -> bool {
+    pub(crate) fn evaluates_definition(&self) -> bool {
         self.is_stored || self.generating.get()
     }
 

@@ -84,10 +84,11 @@ pub(super) fn strip<'t>(text: &'t str, prefix: &str, collation: Collation) -> Op
     prefix.chars().all(|want| rest.next().is_some_and(|c| collation.same(c, want))).then_some(rest.as_str())
 }
 
-/// The byte position of `part` in `text`.
+/// The byte position of `part` in `text`. With `by_bytes`, what is found there has as many bytes as `part`.
 pub(super) fn find(
     text: &str,
     part: &str,
+    by_bytes: bool,
     collation: Collation,
     checks: &Checks,
 ) -> Result<Option<usize>, Error> {
@@ -98,7 +99,8 @@ pub(super) fn find(
     let found = text.char_indices().map(|(at, _)| at).find(|at| {
         let same = text[*at..].chars().zip(part.chars()).take_while(|(a, b)| collation.same(*a, *b)).count();
         steps += same + 1;
-        same == length || steps > STEPS_MAX
+        let bytes = || text[*at..].chars().take(length).map(char::len_utf8).sum::<usize>();
+        same == length && (!by_bytes || bytes() == part.len()) || steps > STEPS_MAX
     });
     charged(
         (steps <= STEPS_MAX).then_some(found),

@@ -85,7 +85,8 @@ pub fn arith(how: Arith, a: &Datum, b: &Datum, checks: &Checks) -> Result<Datum<
     let shown =
         || format!("{} {} {}", a.to_text().unwrap_or_default(), how.sign(), b.to_text().unwrap_or_default());
     if matches!(how, Arith::Div | Arith::Whole | Arith::Rem) && is_zero(y) {
-        if checks.strict || !checks.divides_silently {
+        // A table's definition has one meaning in all modes.
+        if !checks.divides_silently || checks.strict && checks.evaluates_definition() {
             checks.doubt(1365, "22012", || "Division by 0".to_owned())?;
         }
         return Ok(Datum::Null);

@@ -24,8 +24,8 @@ pub static FUNCTIONS: &[Function] = &[
     lettered("FIND_IN_SET", 2, 2, INT, find_in_set),
     lettered("MAKE_SET", 2, ANY, Yields::Joined, make_set),
     lettered("EXPORT_SET", 3, 5, LONG, export_set),
-    lettered("INSTR", 2, 2, INT, |a, c| position(&a[0], &a[1], 1, c)),
-    lettered("LOCATE", 2, 3, INT, |a, c| position(&a[1], &a[0], or_null!(c.int_or(a.get(2), 1)?), c)),
+    lettered("INSTR", 2, 2, INT, |a, c| position(&a[0], &a[1], 1, false, c)),
+    lettered("LOCATE", 2, 3, INT, |a, c| position(&a[1], &a[0], or_null!(c.int_or(a.get(2), 1)?), false, c)),
     lettered("STRCMP", 2, 2, INT, strcmp),
     row("LCASE", 1, 1, Yields::Part, |a, _| Ok(text(a, lower))).binary(Binary::Kept),
     row("LOWER", 1, 1, Yields::Part, |a, _| Ok(text(a, lower))).binary(Binary::Kept),
@@ -59,6 +59,11 @@ pub static FUNCTIONS: &[Function] = &[
         Ok(text(a, soundex))
     }),
 ];
+
+/// INSTR and LOCATE from version 7 of the rules on. Like MySQL, they compare pieces of equally many bytes, so `e` does not find `é`.
+pub static INSTR_BY_BYTES: Function = lettered("INSTR", 2, 2, INT, |a, c| position(&a[0], &a[1], 1, true, c));
+pub static LOCATE_BY_BYTES: Function =
+    lettered("LOCATE", 2, 3, INT, |a, c| position(&a[1], &a[0], or_null!(c.int_or(a.get(2), 1)?), true, c));
 
 const fn lettered(
     name: &'static str,
@@ -180,13 +185,15 @@ fn export_set<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 
 /// Returns the 1-based character position of `part` in `text`, or 0 if not found. The search starts at
 /// `from`.
-fn position<'a>(text: &Datum, part: &Datum, from: i64, cx: &Cx) -> Evaluated<'a> {
+fn position<'a>(text: &Datum, part: &Datum, from: i64, by_bytes: bool, cx: &Cx) -> Evaluated<'a> {
     let (text, part) = (or_null!(text.to_text()), or_null!(part.to_text()));
     let mut starts = text.char_indices().map(|(at, _)| at).chain([text.len()]);
     let Some(begin) = usize::try_from(from.saturating_sub(1)).ok().and_then(|skip| starts.nth(skip)) else {
         return Ok(Datum::Int(0));
     };
-    let found = like::find(&text[begin..], &part, cx.collation.get(), cx)?;
+    let collation = cx.collation.get();
+    let found =
+        like::find(&text[begin..], &part, by_bytes && collation.charset().bytes_max() > 1, collation, cx)?;
     Ok(Datum::Int(found.map_or(0, |at| from + text[begin..begin + at].chars().count() as i64)))
 }
 

@@ -16,7 +16,7 @@ pub struct ColumnSyntax {
     /// The type. Its column also holds the name, the comment, and whether NULL is allowed.
     pub written: Type,
     pub default: Option<DefaultValue>,
-    pub on_update: bool,
+    pub on_update: Option<u64>,
     pub auto_increment: bool,
     pub primary: bool,
     pub unique: bool,
@@ -31,8 +31,8 @@ pub enum DefaultValue {
     Literal(Datum<'static>),
     /// A hexadecimal or binary literal: bytes, or a number in a numeric column.
     Bits(Vec<u8>),
-    /// `CURRENT_TIMESTAMP`, in any spelling.
-    Now,
+    /// `CURRENT_TIMESTAMP`, in any spelling, with the number in its parentheses, or 0.
+    Now(u64),
     Expression(Expression),
 }
 
@@ -60,7 +60,7 @@ pub fn column(p: &mut Parser<'_>) -> Result<ColumnSyntax, Error> {
     let mut column = ColumnSyntax {
         written,
         default: None,
-        on_update: false,
+        on_update: None,
         auto_increment: serial,
         primary: false,
         unique: serial,
@@ -89,7 +89,7 @@ fn attribute(p: &mut Parser<'_>, it: &mut ColumnSyntax) -> Result<bool, Error> {
         column.comment = p.text()?;
     } else if p.eat("ON UPDATE") {
         it.on_update = now(p)?;
-        if !it.on_update {
+        if it.on_update.is_none() {
             return Err(p.unexpected("CURRENT_TIMESTAMP"));
         }
     } else if p.eat_one(&["GENERATED ALWAYS AS", "AS"]).is_some() {
@@ -139,27 +139,32 @@ fn constraint(p: &mut Parser<'_>, it: &mut ColumnSyntax) -> Result<bool, Error> 
 
 const NOW: &[&str] = &["CURRENT_TIMESTAMP", "NOW", "LOCALTIME", "LOCALTIMESTAMP"];
 
-/// Takes `CURRENT_TIMESTAMP` in any spelling; false if something else comes next.
-fn now(p: &mut Parser<'_>) -> Result<bool, Error> {
+/// Takes `CURRENT_TIMESTAMP` in any spelling, and returns its number of digits; `None` if something else comes next.
+fn now(p: &mut Parser<'_>) -> Result<Option<u64>, Error> {
     if p.eat_one(NOW).is_none() {
-        return Ok(false);
+        return Ok(None);
     }
-    if p.eat_sign('(') && !p.eat_sign(')') {
-        p.number()?;
-        p.want_sign(')')?;
+    if !p.eat_sign('(') || p.eat_sign(')') {
+        return Ok(Some(0));
     }
-    Ok(true)
+    let digits = p.number()?;
+    p.want_sign(')').map(|()| Some(digits))
 }
 
 pub fn default_value(p: &mut Parser<'_>) -> Result<DefaultValue, Error> {
-    if now(p)? {
-        return Ok(DefaultValue::Now);
+    if let Some(digits) = now(p)? {
+        return Ok(DefaultValue::Now(digits));
     }
     if p.sign_at(0, '(') {
         let value = enclosed(p)?;
         let text = value.stored(&[]).to_ascii_uppercase();
         let name = text.trim_end_matches(|c: char| c.is_ascii_digit() || c == '(' || c == ')');
-        return Ok(if NOW.contains(&name) { DefaultValue::Now } else { DefaultValue::Expression(value) });
+        let digits = text[name.len()..].trim_matches(['(', ')']).parse().unwrap_or(0);
+        return Ok(if NOW.contains(&name) {
+            DefaultValue::Now(digits)
+        } else {
+            DefaultValue::Expression(value)
+        });
     }
     if let Some(word) = p.eat_one(&["NULL", "TRUE", "FALSE"]) {
         return Ok(DefaultValue::Literal(if word == "NULL" {

@@ -144,25 +144,32 @@ impl Reader {
     }
 
     fn setting(value: Expr, variable: Variable, visible: &Visible) -> Arc<Parsed> {
+        Reader::evaluation(value, variable, visible, false)
+    }
+
+    /// With `is_test`, the variable is a hidden one that decides which statement runs next.
+    fn evaluation(value: Expr, variable: Variable, visible: &Visible, is_test: bool) -> Arc<Parsed> {
         let text = value.to_string();
         let (assigns, asks) = (
             text.contains(":="),
             text.split(|c: char| !c.is_alphabetic() && c != '_').any(cluster::is_function),
         );
+        let sets_local = !is_test && matches!(variable, Variable::Local(_));
         let what = What::Values(vec![value], Receiver::Variables(vec![variable]));
-        Parsed::within(Syntax { assigns, asks, ..Syntax::of(what) }, visible.clone())
+        Parsed::within(Syntax { assigns, asks, sets_local, ..Syntax::of(what) }, visible.clone())
     }
 
     /// Emits the statement that evaluates an expression into a new variable, and returns that variable.
     fn evaluated(&mut self, value: Expr, kind: ColumnType) -> usize {
         let (at, visible) = self.hidden(kind);
-        self.emit(Instruction::Run(Reader::setting(value, Variable::Local(at), &visible)));
+        self.emit(Instruction::Run(Reader::evaluation(value, Variable::Local(at), &visible, true)));
         at
     }
 
     fn test(&mut self, condition: Expr) -> usize {
         let (truth, visible) = self.hidden(ColumnType::Int { bits: 8 });
-        let statement = Reader::setting(Expr::IsTrue(Box::new(condition)), Variable::Local(truth), &visible);
+        let statement =
+            Reader::evaluation(Expr::IsTrue(Box::new(condition)), Variable::Local(truth), &visible, true);
         self.emit(Instruction::Test { statement, truth, otherwise: 0, end: 0 })
     }
 
@@ -294,14 +301,21 @@ impl Reader {
             let condition = self.condition()?;
             self.conditions.push((names[0].clone(), condition));
         } else if names.len() == 1 && self.p.eat("CURSOR FOR") {
-            let Syntax { what: What::Select(query, Receiver::Client), texts, assigns, asks, lists } =
-                self.rows()?
+            let Syntax {
+                what: What::Select(query, Receiver::Client),
+                texts,
+                assigns,
+                asks,
+                sets_local,
+                lists,
+            } = self.rows()?
             else {
                 return refuse(1322, "42000", "Cursor statement must be a SELECT");
             };
             let syntax = Syntax {
                 lists,
                 what: What::Select(query, Receiver::Cursor(self.program.cursors)),
+                sets_local,
                 texts,
                 assigns,
                 asks,

@@ -65,7 +65,7 @@ pub fn parse(mut tokens: Vec<TokenWithSpan>, source: &Source, locals: Locals<'_>
         (what, _) => what,
     };
     parser.end()?;
-    Ok(Syntax { what, texts, assigns, asks, lists: Vec::new() })
+    Ok(Syntax { texts, assigns, asks, ..Syntax::of(what) })
 }
 
 /// Refuses clauses and functions of MariaDB that would otherwise be taken for errors of syntax.

@@ -12,11 +12,12 @@ pub enum ExpressionRules {
     First = 1,
     Second = 2,
     Fifth = 5,
+    Seventh = 7,
 }
 
 impl ExpressionRules {
-    pub const NEWEST: Self = Self::Fifth;
-    const ALL: [Self; 3] = [Self::First, Self::Second, Self::Fifth];
+    pub const NEWEST: Self = Self::Seventh;
+    const ALL: [Self; 4] = [Self::First, Self::Second, Self::Fifth, Self::Seventh];
 
     /// The rules for new expressions, in a cluster that has agreed on this version.
     pub fn at(version: u16) -> Self {
@@ -28,6 +29,7 @@ impl ExpressionRules {
             Self::First => "",
             Self::Second => "/*2*/ ",
             Self::Fifth => "/*5*/ ",
+            Self::Seventh => "/*7*/ ",
         }
     }
 

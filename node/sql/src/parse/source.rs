@@ -11,8 +11,8 @@ use std::cell::Cell;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The version that Plait announces, 8.0.42, as comments write it.
-const VERSION: u32 = 80_042;
+/// The version up to which comments are executed. It does not follow the setting, so a stored program means the same everywhere.
+const VERSION: u32 = crate::ServerVersion::DEFAULT.in_comments();
 
 /// The text of a request, after [`versioned`].
 #[derive(Debug, Default, Clone)]

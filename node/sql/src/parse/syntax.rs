@@ -16,6 +16,8 @@ pub struct Syntax {
     pub assigns: bool,
     /// True if it may call a function of the cluster, such as `GET_LOCK`.
     pub asks: bool,
+    /// True if it gives a value to a variable or to the result of a stored program. Strict mode then holds as for a column.
+    pub sets_local: bool,
     /// The long IN lists that were taken out of its text.
     pub lists: Vec<std::sync::Arc<crate::parse::lists::List>>,
 }
@@ -133,7 +135,7 @@ impl What {
 impl Syntax {
     /// A statement whose columns need no names.
     pub fn of(what: What) -> Syntax {
-        Syntax { what, texts: Vec::new(), assigns: true, asks: false, lists: Vec::new() }
+        Syntax { what, texts: Vec::new(), assigns: true, asks: false, sets_local: false, lists: Vec::new() }
     }
 
     /// Returns whether this only evaluates an expression for a stored program, as IF, RETURN or the SET of a local variable do.

@@ -3,7 +3,6 @@
 //! Invariant: a variable that would change results or limits either has that effect, or can have only the value that
 //! describes what Plait does. So no client believes that it changed something.
 
-use crate::session::vars::VERSION;
 use Initial::{Computed, Flag, Is};
 use Rule::{Fixed, Free, Range, Same};
 
@@ -106,7 +105,7 @@ pub static KNOWN: &[Known] = &[
     Known("innodb_stats_on_metadata", Fixed, Flag(false)),
     Known("innodb_stats_persistent", Fixed, Flag(false)),
     Known("innodb_strict_mode", Free, Flag(true)),
-    Known("innodb_version", Fixed, Is("8.0.42")),
+    Known("innodb_version", Fixed, Computed),
     Known("interactive_timeout", SECONDS, Is("28800")),
     Known("join_buffer_size", ANY, Is("262144")),
     Known("lc_messages", Same, Is("en_US")),
@@ -187,7 +186,7 @@ pub static KNOWN: &[Known] = &[
     Known("tx_isolation", Free, Computed),
     Known("tx_read_only", Free, Flag(false)),
     Known("unique_checks", Free, Flag(true)),
-    Known("version", Fixed, Is(VERSION)),
+    Known("version", Fixed, Computed),
     Known("version_comment", Fixed, Is("Plait, a multi-writer SQL store")),
     Known(
         "version_compile_machine",

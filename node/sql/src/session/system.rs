@@ -254,6 +254,8 @@ impl Vars {
             "have_ssl" | "have_openssl" => {
                 if self.client.tls_offered { "YES" } else { "DISABLED" }.to_owned()
             }
+            "version" => self.client.version.announced(),
+            "innodb_version" => self.client.version.to_string(),
             "max_connections" => self.client.connections_max.to_string(),
             "hostname" | "wsrep_node_name" => format!("n{}", self.slot.get()),
             "autocommit" => digit(system.autocommit),

@@ -27,8 +27,6 @@ use std::sync::Arc;
 
 /// Default name of the database.
 const DATABASE: &str = "shop";
-/// Answer of `VERSION()`. Clients read its first digits.
-pub const VERSION: &str = "8.0.42-plait";
 
 /// `USER_VARS_MAX` limits the number of user variables (`@x`) in a session. `USER_VAR_BYTES_MAX` limits the
 /// size of all their values together.
@@ -65,7 +63,7 @@ pub struct Vars {
     /// The statement that was just prepared, for the reply.
     pub prepared: Option<Prepared>,
     /// Values for the `?` placeholders of the current statement.
-    pub params: Vec<Datum<'static>>,
+    pub params: Vec<crate::param::Argument>,
     /// See [`Session::is_long`](crate::Session::is_long).
     pub is_long: bool,
     /// Named locks of the session.
@@ -184,7 +182,7 @@ impl Vars {
 
     /// Gives each `?` a dummy value, so that a prepared statement can be planned before it is executed.
     pub fn fill(&mut self, params: usize) {
-        self.params = vec![Datum::Int(1); params];
+        self.params = vec![Datum::Int(1).into(); params];
     }
 
     /// Adds a note to the current statement's warnings.

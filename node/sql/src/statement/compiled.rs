@@ -7,7 +7,7 @@
 use crate::bind::cluster::Asks;
 use crate::bind::tree::{From, Input};
 use crate::bind::write::Effect;
-use crate::bind::{Binder, Needs, Reach, param_kind};
+use crate::bind::{Binder, Needs, Reach};
 use crate::execute::eval::held;
 use crate::execute::fill;
 use crate::expr::Expr;
@@ -86,8 +86,7 @@ impl Settings {
 impl Compiled {
     /// Returns whether the plan serves. Looking up its tables also makes the transaction depend on their definitions.
     fn serves(&self, env: &mut Env<'_>) -> bool {
-        let same_type =
-            |(at, kind): &(usize, _)| env.vars.params.get(*at).is_some_and(|it| param_kind(it) == *kind);
+        let same_type = |(at, kind): &(usize, _)| env.vars.params.get(*at).is_some_and(|it| it.kind == *kind);
         if !self.settings.are_those_of(env.vars) || !self.params.iter().all(same_type) {
             return false;
         }
@@ -105,7 +104,7 @@ impl Compiled {
     pub fn first_row(&self, vars: &Vars, checks: &Checks) -> Result<Vec<Value>, Error> {
         let mut row = vec![Value::Null; self.query.frame.width];
         fill(&self.query.frame, &mut row, checks, |input| match input.from {
-            From::Param(at) => held(vars.params[at].clone()),
+            From::Param(at) => held(vars.params[at].datum.clone()),
             From::Local(at) => vars.locals.values[at].clone(),
             From::Outer(_) | From::Computed(_) => unreachable!("nothing is around a statement"),
         })?;
@@ -219,7 +218,7 @@ impl Parsed {
                 block.limit = env.vars.select_limit().map(|limit| Expr::constant(Datum::unsigned(limit)));
             }
             let param = |input: &Input| match input.from {
-                From::Param(at) => Some((at, param_kind(&env.vars.params[at]))),
+                From::Param(at) => Some((at, env.vars.params[at].kind)),
                 _ => None,
             };
             let params = frame.inputs.iter().filter_map(param).collect();

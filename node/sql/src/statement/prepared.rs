@@ -175,7 +175,7 @@ impl Prepare {
 /// Executes a prepared statement.
 pub(crate) fn execute(
     prepared: &PreparedStatement,
-    params: Vec<Datum<'static>>,
+    params: Vec<crate::param::Argument>,
     whose: &str,
     vars: &mut Vars,
     ctx: &Context<'_>,
@@ -297,7 +297,7 @@ pub(crate) fn execute_named(it: &mut Planning<'_>) -> Result<Vec<Action>, Error>
     if places.clone().any(|at| at + 1 < it.tokens.len() && !it.tokens.is_comma(at + 1)) {
         return unsupported(EXPRESSIONS);
     }
-    let params = places.clone().map(|at| value_at(it, at)).collect::<Result<_, _>>()?;
+    let params = places.clone().map(|at| value_at(it, at).map(Into::into)).collect::<Result<_, _>>()?;
     it.vars.param_variables = places.map(|at| variable_at(it, at).map(str::to_owned)).collect();
     execute(&prepared, params, "EXECUTE", it.vars, it.ctx)
 }

@@ -58,6 +58,12 @@ impl Run {
             }
             _ => (Vec::new(), false),
         };
+        if env.vars.read_only
+            && compiled.needs.for_update
+            && compiled.needs.tables.iter().any(|(_, it)| !it.temporary)
+        {
+            return Err(crate::ddl::read_only());
+        }
         let mut memory = Memory::new(&compiled.annex);
         memory.kind = Kind::of(&parsed.syntax.what);
         for table in &targets {
@@ -83,7 +89,8 @@ impl Run {
             let message = "You are using safe update mode and you tried to update a table without a WHERE that uses a KEY column";
             return refuse(1175, "HY000", message);
         }
-        let mut checks = env.checks(!targets.is_empty() && !ignore && env.vars.mode().strict());
+        let assigns = !targets.is_empty() || parsed.syntax.sets_local;
+        let mut checks = env.checks(assigns && !ignore && env.vars.mode().strict());
         checks.mode.strict &= !ignore;
         checks.seed = env.new_seed();
         if let Some(draws) = &env.vars.client.draws {

@@ -2,6 +2,7 @@
 //!
 //! All rows are found, and all assignments evaluated, before the first row is changed. Otherwise the query could find a row
 //! again after its key has changed. A row that a join finds several times is changed once, by the first.
+//! Assignments that call a stored function are evaluated when their row is changed, because it may read the earlier rows.
 
 use crate::bind::write::Change;
 use crate::contention::addition::updated;
@@ -50,7 +51,23 @@ impl Changing {
             if self.write.is_none() {
                 cx.spend()?;
                 let own = || set.iter().filter(|it| it.table == number);
-                self.found.restore(self.at, row, [table.key].into_iter().chain(own().map(|it| it.result)));
+                if let Some(read) = &change.late {
+                    self.found.restore(self.at, row, [table.key].into_iter().chain(read.iter().copied()));
+                    evaluate(
+                        set,
+                        &mut self.assignment,
+                        |_| Some(&table.target),
+                        self.at as u64 + 1,
+                        cx,
+                        row,
+                    )?;
+                } else {
+                    self.found.restore(
+                        self.at,
+                        row,
+                        [table.key].into_iter().chain(own().map(|it| it.result)),
+                    );
+                }
                 let Value::Bytes(key) = std::mem::replace(&mut row[table.key], Value::Null) else {
                     unreachable!("a key was kept")
                 };
@@ -111,10 +128,13 @@ impl Changing {
                     });
                 }
             }
-            let target = |number: usize| self.wanted[number].then(|| &change.tables[number].target);
+            let is_early = change.late.is_none();
+            let target =
+                |number: usize| (is_early && self.wanted[number]).then(|| &change.tables[number].target);
             evaluate(set, &mut self.assignment, target, self.tables.len() as u64 + 1, cx, row)?;
             for (number, _) in self.wanted.drain(..).enumerate().filter(|(_, wanted)| *wanted) {
-                let results = set.iter().filter(|it| it.table == number).map(|it| &row[it.result]);
+                let results = set.iter().filter(|it| is_early && it.table == number).map(|it| it.result);
+                let results = results.chain(change.late.iter().flatten().copied()).map(|id| &row[id]);
                 cx.checks
                     .reads(self.found.push([&row[change.tables[number].key]].into_iter().chain(results))?);
                 self.tables.push(number as u8);

@@ -1,4 +1,5 @@
 //! INSERT and REPLACE. The rows of a query are all read before the first is written, so that it cannot find its own.
+//! But its stored functions run when their row is written, as in MySQL.
 
 use crate::bind::write::{Given, Insert, generated};
 use crate::bind::{Binder, Reach};
@@ -26,6 +27,8 @@ pub struct Inserting {
     /// The number of the current row, and of its next value or assignment.
     at: usize,
     value: usize,
+    /// True while the late values of a query's row are evaluated.
+    is_restored: bool,
     row: Option<RowWrite>,
     /// The write to the row that the current one collides with, and whether that is ready to run.
     rival: Option<(RowWrite, bool)>,
@@ -88,7 +91,7 @@ fn replaces_in_place(target: &Target, cx: &mut Cx<'_, '_>) -> bool {
 impl Inserting {
     pub fn new(insert: &Insert, query: impl FnOnce() -> Cursor) -> Inserting {
         Inserting {
-            query: matches!(insert.rows, Given::Query(_)).then(|| (query(), false)),
+            query: matches!(insert.rows, Given::Query { .. }).then(|| (query(), false)),
             ..Inserting::default()
         }
     }
@@ -205,7 +208,8 @@ impl Inserting {
         let given = match &insert.rows {
             Given::Values(rows) => &rows[self.at][..],
             Given::Bulk => &self.piece.0[self.at - self.piece.1],
-            Given::Query(carried) => {
+            Given::Query { late, .. } if self.is_restored => late,
+            Given::Query { carried, late } => {
                 let places = insert.columns.iter().map(|at| insert.new + at).chain(carried.iter().copied());
                 self.queried.as_ref().expect("the query has run").restore(self.at, row, places);
                 for (at, item) in insert.columns.iter().zip(items) {
@@ -213,7 +217,8 @@ impl Inserting {
                     row[insert.new + at] =
                         given_value(insert, *at, datum, item.ty.kind, cx.checks, rules.number)?;
                 }
-                &[]
+                self.is_restored = true;
+                late
             }
         };
         while let Some((value, at)) = given.get(self.value).zip(insert.columns.get(self.value)) {
@@ -225,6 +230,7 @@ impl Inserting {
             self.value += 1;
         }
         self.value = 0;
+        let given = if std::mem::take(&mut self.is_restored) { &[] } else { given };
         let mut has = vec![false; columns.len()];
         insert
             .columns

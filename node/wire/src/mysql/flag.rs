@@ -77,6 +77,7 @@ pub mod com {
 
 /// Type codes of columns.
 pub mod kind {
+    pub const DECIMAL: u8 = 0;
     pub const TINY: u8 = 1;
     pub const SHORT: u8 = 2;
     pub const LONG: u8 = 3;

@@ -22,6 +22,10 @@ pub enum Param {
     Double(f64),
     /// The digits of a DECIMAL, as the client has written them.
     Decimal(String),
+    /// These three are written as in SQL. The client may have sent a value that does not exist.
+    Date(String),
+    DateTime(String),
+    Time(String),
     Text(String),
     Bytes(Vec<u8>),
 }
@@ -143,7 +147,7 @@ fn text(kind: u8, bytes: Vec<u8>) -> Param {
     if matches!(kind, kind::TINY_BLOB | kind::MEDIUM_BLOB | kind::LONG_BLOB | kind::BLOB) {
         return Param::Bytes(bytes);
     }
-    let is_decimal = kind == kind::NEWDECIMAL && bytes.len() <= DECIMAL_BYTES_MAX;
+    let is_decimal = matches!(kind, kind::DECIMAL | kind::NEWDECIMAL) && bytes.len() <= DECIMAL_BYTES_MAX;
     let param = if is_decimal { Param::Decimal } else { Param::Text };
     String::from_utf8(bytes).map_or_else(|bad| Param::Bytes(bad.into_bytes()), param)
 }
@@ -167,11 +171,7 @@ fn value(kind: u8, unsigned: bool, fields: &mut Fields<'_>) -> Result<Param, Err
             let n = fields.u64().ok_or_else(cut)?;
             int(n as i64, n)
         }
-        kind::FLOAT => {
-            let n = f32::from_bits(fields.u32().ok_or_else(cut)?);
-            // Uses the shortest decimal that parses back to the same 32-bit float: 0.1, not 0.10000000149.
-            Param::Double(n.to_string().parse().unwrap_or(f64::from(n)))
-        }
+        kind::FLOAT => Param::Double(f32::from_bits(fields.u32().ok_or_else(cut)?).into()),
         kind::DOUBLE => Param::Double(f64::from_bits(fields.u64().ok_or_else(cut)?)),
         kind::DATE | kind::DATETIME | kind::TIMESTAMP => {
             let length = fields.u8().ok_or_else(cut)?;
@@ -196,23 +196,25 @@ fn moment(kind: u8, raw: &[u8]) -> Result<Param, Error> {
         _ if raw.is_empty() => "0000-00-00".into(),
         _ => return Err(cut()),
     };
+    if kind == kind::DATE {
+        return Ok(Param::Date(date));
+    }
     let time = match (fields.u8(), fields.u8(), fields.u8()) {
         (Some(h), Some(m), Some(s)) => format!(" {h:02}:{m:02}:{s:02}{}", micros(&mut fields)),
-        _ if kind == kind::DATE => String::new(),
         _ => " 00:00:00".into(),
     };
-    Ok(Param::Text(date + &time))
+    Ok(Param::DateTime(date + &time))
 }
 
 fn time(raw: &[u8]) -> Result<Param, Error> {
     let mut fields = Fields(raw);
     let parts = (fields.u8(), fields.u32(), fields.u8(), fields.u8(), fields.u8());
     let (Some(minus), Some(days), Some(h), Some(m), Some(s)) = parts else {
-        return if raw.is_empty() { Ok(Param::Text("00:00:00".into())) } else { Err(cut()) };
+        return if raw.is_empty() { Ok(Param::Time("00:00:00".into())) } else { Err(cut()) };
     };
     let sign = if minus == 1 { "-" } else { "" };
     let hours = u64::from(days) * 24 + u64::from(h);
-    Ok(Param::Text(format!("{sign}{hours:02}:{m:02}:{s:02}{}", micros(&mut fields))))
+    Ok(Param::Time(format!("{sign}{hours:02}:{m:02}:{s:02}{}", micros(&mut fields))))
 }
 
 /// Writes a binary row: a bitmap of the NULLs, then the other cells, encoded by the types of their columns.

@@ -522,9 +522,9 @@ fn a_prepared_statement_takes_its_values_and_answers_in_binary() {
         Param::UInt(200),
         Param::Double(1.5),
         text("é"),
-        text("2024-02-29 12:34:56"),
+        Param::DateTime("2024-02-29 12:34:56".into()),
         text("long text"),
-        text("-26:03:04.000005"),
+        Param::Time("-26:03:04.000005".into()),
     ];
     assert_eq!(event, Some(Ok(Event::Command(Command::Execute { number: 7, params: params.clone() }))));
     let mut out = Vec::new();

@@ -105,6 +105,10 @@ impl Statement {
         !matches!(self.verb, Verb::Select(..) | Verb::Count)
     }
 
+    pub fn is_for_update(&self) -> bool {
+        matches!(self.verb, Verb::Select(Access::ForUpdate, _))
+    }
+
     pub fn is_locking_read(&self) -> bool {
         matches!(self.verb, Verb::Select(Access::ForUpdate | Access::ForShare, _))
     }

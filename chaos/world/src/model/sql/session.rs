@@ -110,7 +110,11 @@ impl SessionState {
     pub fn refusal(&self, command: &Command) -> Option<u16> {
         let is_read_only = self.open.as_ref().map_or(self.mode, |it| it.mode).is_read_only;
         match command {
-            Command::Run(statement, _) if is_read_only && statement.writes() => Some(READ_ONLY),
+            Command::Run(statement, _)
+                if is_read_only && (statement.writes() || statement.is_for_update()) =>
+            {
+                Some(READ_ONLY)
+            }
             Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
             Command::NextIsolation(_) if self.open.is_some() => Some(IN_TRANSACTION),
             Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),

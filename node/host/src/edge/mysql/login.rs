@@ -114,6 +114,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
             keeps_database: false,
             home: self.shared.database.clone(),
             collation: self.shared.collation,
+            version: self.shared.version,
             globals: self.shared.globals.clone(),
             handshake_collation: login.charset,
             packet_bytes_max: Some(self.shared.packet_bytes_max),

@@ -21,6 +21,12 @@ pub static FUNCTIONS: &[Function] = &[
 /// TIME_TO_SEC under version 1 of the rules, which keeps the fraction.
 pub static FRACTIONAL_SECONDS: Function = row("TIME_TO_SEC", 1, 1, SECONDS, to_seconds);
 
+/// TIMEDIFF from version 7 of the rules on. A date and a date-time give NULL too.
+pub static TIMEDIFF_OF_ONE_TYPE: Function = row("TIMEDIFF", 2, 2, TIME, |a, c| {
+    let has_clock = |datum| dated(datum).map(|at| at.clock.is_some());
+    if has_clock(&a[0]) == has_clock(&a[1]) { difference(a, c) } else { Ok(Datum::Null) }
+});
+
 fn to_seconds<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     Ok(seconds(or_null!(read(&args[0], cx)?).clamped().0, cx))
 }

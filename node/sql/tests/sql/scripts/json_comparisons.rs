@@ -148,10 +148,7 @@ fn each_operator_compares_json_as_mysql_does() {
         let [expression, mysql, mariadb] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
         assert_eq!(expression, operator.replace('?', value));
 
-        let is_extreme = operator.starts_with("GREATEST") || operator.starts_with("LEAST");
         let right = match value {
-            // Plait compares any text with a number as MariaDB does here. MySQL takes 5 for greater than 10.
-            _ if is_extreme && NUMBERS.contains(&value) => mariadb.to_owned(),
             // MySQL's FIELD has the collation of its first argument.
             r#"'"a"'"# if operator.starts_with("FIELD") => mariadb.to_owned(),
             // Plait's JSON has no dates, so a date becomes a string.

@@ -118,3 +118,87 @@ fn a_column_that_becomes_auto_increment_gets_ids_once_all_nodes_give_them() {
     let mut node = Node::new(1000);
     assert_eq!([modified(&mut node, "0"), modified(&mut node, "NULL")], ["= 1", "= 1"]);
 }
+
+#[test]
+fn each_expression_of_rules_5_keeps_its_meaning_through_show_create() {
+    // Each has its type, its value under rules 5, and its value now.
+    let cases = [
+        ("INT", "x = 1.14", "0", "1"),
+        ("DOUBLE", "f * 1", "0.1", "0.10000000149011612"),
+        ("DOUBLE", "f", "0.1", "0.10000000149011612"),
+        ("INT", "IF(n, 'Paid', 'Open') = 'paid'", "0", "1"),
+        ("INT", "INSTR(s, 'e')", "4", "0"),
+        ("TIME", "TIMEDIFF(d, TIMESTAMP '2026-01-01 12:00:00')", "12:00:00", "NULL"),
+        ("DATE", "d + INTERVAL CONCAT(n, '.5') DAY", "2026-01-10", "2026-01-09"),
+        ("VARCHAR(9)", "CONCAT(n)", "7", "0007"),
+    ];
+    let columns =
+        "x DOUBLE(8,2), f FLOAT, n INT(4) ZEROFILL, s VARCHAR(9) COLLATE utf8mb4_general_ci, d DATE";
+
+    for (kind, expression, old, new) in cases {
+        let mut node = Node::new(1000);
+        rows(&mut node, "SET sql_mode = ''");
+        rows(
+            &mut node,
+            &format!("CREATE TABLE old ({columns}, c {kind} AS (/*plait rules 5*/ {expression}) STORED)"),
+        );
+        rows(&mut node, &format!("CREATE TABLE new ({columns}, c {kind} AS ({expression}) STORED)"));
+        copy_definition(&mut node);
+
+        for (table, value) in [("old", old), ("loaded", old), ("new", new)] {
+            rows(
+                &mut node,
+                &format!("INSERT INTO {table} (x, f, n, s, d) VALUES (1.14, 0.1, 7, 'café', '2026-01-02')"),
+            );
+            let told = node.told("s", &format!("SELECT c FROM {table}"));
+            assert_eq!(told.lines().last(), Some(&*format!("= {value}")), "{expression} in {table}");
+        }
+    }
+}
+
+#[test]
+fn older_keys_and_checks_keep_their_zone_and_their_collation() {
+    let definitions = [
+        ("day DATE AS (? DATE(at)) STORED", 1235),
+        ("CHECK (? HOUR(at) < 24)", 1235),
+        ("UNIQUE ((? HOUR(at)))", 1235),
+        ("local DATETIME AS (? at) VIRTUAL, h INT AS (? HOUR(local)) STORED", 1235),
+        ("UNIQUE ((? CAST(s AS CHAR(9))))", 1062),
+    ];
+
+    for (definition, refusal) in definitions {
+        let mut node = Node::new(1000);
+        for (table, mark) in [("old", "/*plait rules 5*/"), ("new", "")] {
+            let definition = definition.replace("? ", mark);
+            rows(
+                &mut node,
+                &format!("CREATE TABLE {table} (at TIMESTAMP NULL, s VARBINARY(9), {definition})"),
+            );
+        }
+        copy_definition(&mut node);
+
+        rows(&mut node, "SET time_zone = '+09:00'");
+        for (table, expected) in [("old", None), ("loaded", None), ("new", Some(refusal))] {
+            let values = "('2026-03-01 08:00:00', 'a'), ('2026-03-01 09:00:00', 'A')";
+            let inserted = node.sql("s", &format!("INSERT INTO {table} (at, s) VALUES {values}"));
+            assert_eq!(inserted.err().map(|error| error.code().0), expected, "{definition} in {table}");
+            rows(&mut node, &format!("DELETE FROM {table}"));
+        }
+    }
+}
+
+#[test]
+fn an_older_expression_with_the_same_meaning_has_no_mark() {
+    let mut node = Node::new(1000);
+    rows(
+        &mut node,
+        "CREATE TABLE old (n INT, s CHAR(1), CHECK (/*plait rules 5*/ ABS(n) < 9 AND s IN ('a', 'b')))",
+    );
+    assert!(!node.told("s", "SHOW CREATE TABLE old").contains("plait rules"));
+}
+
+/// Makes the table `loaded` from the definition of `old`, as a dump does.
+fn copy_definition(node: &mut Node) {
+    let shown = node.told("s", "SHOW CREATE TABLE old").replace("\\n", "\n");
+    rows(node, &shown[shown.find("CREATE TABLE").unwrap()..].replacen("`old`", "loaded", 1));
+}

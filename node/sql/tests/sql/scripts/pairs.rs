@@ -57,9 +57,8 @@ const DIFFERENCES: &[(&[&str], &[&str], &[&str])] = &[
     // MariaDB's ALTER reads a text as a whole number here, and its INSERT does not.
     (&["CHAR", "VARCHAR", "TEXT", "BINARY", "BLOB"], &[""], &["BIT"]),
     (&["VARCHAR"], &["'1.5'"], &["TINYINT", "INT", "BIGINT"]),
-    // Plait takes the year of a date or time, as MySQL does.
+    // Plait refuses these two (1235).
     (&["DATE", "TIME"], &[""], &["YEAR"]),
-    // Plait stores the number of a BIT in any string.
     (&["BIT"], &[""], &["TEXT", "BLOB"]),
     // Numbers that are no proper date or time.
     (&["INT", "DECIMAL", "BIT", "YEAR"], &["2 ", "1.25", "1 ", "65", "0"], &["DATE", "TIMESTAMP"]),
@@ -107,6 +106,12 @@ impl Case {
             .any(|(from, value, to)| has(from, self.from) && has(value, &self.value) && has(to, self.to))
     }
 
+    fn is_missing(&self) -> bool {
+        let is = |starts: &[&str], text: &str| starts.iter().any(|it| text.starts_with(it));
+        is(&["DATE", "TIME"], self.from) && self.to == "YEAR"
+            || is(&["BIT"], self.from) && is(&["TEXT", "BLOB"], self.to)
+    }
+
     /// The expression that shows the converted value.
     fn shown(&self) -> &'static str {
         let is_binary = ["BIT", "BINARY", "BLOB"].iter().any(|it| self.to.starts_with(it));
@@ -117,7 +122,8 @@ impl Case {
     fn in_plait(&self) -> String {
         let Case { from, value, to, zone, mode } = self;
         let mut node = Node::new(1000);
-        let dependent = "digits TEXT AS (HEX(c)) STORED, KEY ((LENGTH(c)))";
+        // Only an older definition may store the digits of a TIMESTAMP outside UTC.
+        let dependent = "digits TEXT AS (/*plait rules 5*/ HEX(c)) STORED, KEY ((LENGTH(c)))";
 
         rows(&mut node, RESET);
         rows(&mut node, &format!("CREATE TABLE altered (c {from} NULL, {dependent})"));
@@ -128,7 +134,9 @@ impl Case {
         let inserted = node.sql("s", "INSERT INTO filled (c) SELECT c FROM altered");
         let altered = node.sql("s", &format!("ALTER TABLE altered MODIFY c {to} NULL"));
         let refusal = altered.err().map(|error| error.code().0);
-        assert_eq!(refusal, inserted.err().map(|error| error.code().0), "{self:?}");
+        let expected =
+            if self.is_missing() { Some(1235) } else { inserted.err().map(|error| error.code().0) };
+        assert_eq!(refusal, expected, "{self:?}");
         if refusal.is_some() {
             return REFUSED.into();
         }

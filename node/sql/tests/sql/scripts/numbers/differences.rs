@@ -12,7 +12,6 @@ pub struct Difference {
 
 pub const DIFFERENCES: &[Difference] = &[
     // Plait compares a DECIMAL with a text exactly. MariaDB mostly uses doubles, which can't tell large numbers apart.
-    Difference { contexts: "compare join", operands: ["dec9", "txt"] },
     Difference {
         contexts: "where-in where-long-in where-not where-between",
         operands: ["dec9", "'9007199254740993'"],
@@ -27,8 +26,6 @@ pub const DIFFERENCES: &[Difference] = &[
     Difference { contexts: "union intersect", operands: ["flt flt2", "txt"] },
     // MariaDB misses this overflow, and returns a negative number.
     Difference { contexts: "end-subtract", operands: ["0", "-9223372036854775808"] },
-    // Plait misses an overflow beyond 2^127, and returns the exact product. A stored CHECK must keep that result.
-    Difference { contexts: "end-multiply", operands: ["18446744073709551615", "18446744073709551615"] },
 ];
 
 impl Difference {
