@@ -111,7 +111,7 @@ mod tests {
         assert!(
             requests
                 .iter()
-                .any(|request| request.contains(r#"[Int(7), Text("2026-01-02 00:00:00"), Text("long")]"#)),
+                .any(|request| request.contains(r#"[Int(7), DateTime("2026-01-02 00:00:00"), Text("long")]"#)),
             "{requests:?}"
         );
     }

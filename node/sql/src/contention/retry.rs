@@ -74,11 +74,15 @@ impl Session {
                     Error::Conflict { winner, .. } if winner > store.applied() => {
                         WaitsFor::Position(winner, None)
                     }
+                    // The change may be applied in several slices, and each try would fail until it is published.
+                    Error::SchemaChanged { .. } => WaitsFor::Position(store.applied_unpublished(), None),
                     Error::Deadlock if self.txn.is_none() => WaitsFor::Winner,
                     _ => WaitsFor::Nothing,
                 };
                 return self.again(job, working, waits_for);
             }
+            // PREPARE and GET_LOCK run beside the open transaction, but error 1213 tells the client that this has ended.
+            self.txn.take_if(|_| error.code().0 == 1213);
         } else if let (Error::Conflict { winner, .. }, Some(txn)) = (&error, &mut self.txn)
             && working.tries_left > 0
         {

@@ -369,25 +369,10 @@ impl Named {
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
             Ask::LockTables { tables, wait, if_exists } => {
-                let tables = names_to_lock(tables_to_lock(tables, *if_exists, env)?, env);
-                let name = |(_, table, mode): &(_, String, LockMode)| match mode {
-                    LockMode::TableRead => lock_of_reader(table, &me),
-                    _ => lock_of_table(table),
-                };
-                let names: BTreeSet<String> = tables.iter().map(name).collect();
-
-                let mut rivals =
-                    tables.iter().flat_map(|(_, name, mode)| env.store.table_locks_against(name, *mode));
-                if rivals.next().is_some()
-                    || tables.iter().any(|(_, name, _)| env.store.table_claims(name).next().is_some())
-                    || names.iter().any(|name| env.store.named_lock_row(name).is_some())
-                {
-                    return self.wait_for_tables(*wait, env);
+                match lock_tables(tables, *if_exists, &info, &me, env)? {
+                    Some(found) => found,
+                    None => return self.wait_for_tables(*wait, env),
                 }
-                for (table, name, mode) in &tables {
-                    env.txn.lock_table(env.store, &info, *table, name, *mode);
-                }
-                take(env, &info, names, &me)?
             }
             Ask::NewTable { table, .. } if env.store.table(table, env.store.applied()).is_some() => {
                 Found::Answer(None)
@@ -489,6 +474,35 @@ fn next_change(store: &Store) -> Awaited {
     let seen =
         if zoo::on(Bug::UnpublishedReleaseMissed) { store.named_locks_changed() } else { store.applied() };
     Awaited::Lock { seen }
+}
+
+/// Takes the locks of all these tables; `None` if the session must wait for one.
+fn lock_tables(
+    tables: &[(String, LockMode)],
+    if_exists: bool,
+    info: &Arc<TableInfo>,
+    me: &Lock,
+    env: &mut Env<'_>,
+) -> Result<Option<Found>, Error> {
+    let tables = names_to_lock(tables_to_lock(tables, if_exists, env)?, env);
+    let name = |(_, table, mode): &(_, String, LockMode)| match mode {
+        LockMode::TableRead => lock_of_reader(table, me),
+        _ => lock_of_table(table),
+    };
+    let names: BTreeSet<String> = tables.iter().map(name).collect();
+
+    let store = env.store;
+    let has_rival = |(_, table, mode): &(_, String, LockMode)| {
+        store.table_locks_against(table, *mode).chain(store.table_claims(table)).next().is_some()
+    };
+    if tables.iter().any(has_rival) || names.iter().any(|name| store.named_lock_row(name).is_some()) {
+        return Ok(None);
+    }
+
+    for (table, name, mode) in &tables {
+        env.txn.lock_table(store, info, *table, name, *mode);
+    }
+    take(env, info, names, me).map(Some)
 }
 
 fn take(

@@ -322,3 +322,24 @@ fn a_statement_that_keeps_losing_survives_the_end_of_a_child_table() {
         }
     }
 }
+
+#[test]
+fn a_lock_that_is_always_too_old_ends_with_1213_and_without_the_transaction() {
+    let mut cluster = Cluster::with(&[pairs("t")]);
+    let mut session = cluster.session(1);
+    done(&mut cluster, &mut session, "DO GET_LOCK('first', 0); BEGIN; INSERT INTO t VALUES (1, 1)");
+
+    session.start(Request::Sql { text: "SELECT GET_LOCK('second', 60)".into(), multi: false }).unwrap();
+    let too_old = Error::TooOld { read_at: plait_base::Seqno(1), horizon: plait_base::Seqno(2) };
+    let reply = (0..100).find_map(|_| match cluster.nodes[0].run(&mut session) {
+        Progress::Reply { reply, .. } => Some(reply),
+        _ => {
+            session.resume(Ok(plait_store::Verdict::Refused(too_old.clone())));
+            None
+        }
+    });
+    assert_eq!(reply.expect("it gives up").unwrap_err().code().0, 1213);
+
+    let left = done(&mut cluster, &mut session, "SELECT * FROM t");
+    assert_eq!(pairs_of(&left[0]), []);
+}
