@@ -327,7 +327,9 @@ fn a_statement_that_keeps_losing_survives_the_end_of_a_child_table() {
 fn a_lock_that_is_always_too_old_ends_with_1213_and_without_the_transaction() {
     let mut cluster = Cluster::with(&[pairs("t")]);
     let mut session = cluster.session(1);
-    done(&mut cluster, &mut session, "DO GET_LOCK('first', 0); BEGIN; INSERT INTO t VALUES (1, 1)");
+    for text in ["DO GET_LOCK('first', 0)", "BEGIN", "INSERT INTO t VALUES (1, 1)"] {
+        done(&mut cluster, &mut session, text);
+    }
 
     session.start(Request::Sql { text: "SELECT GET_LOCK('second', 60)".into(), multi: false }).unwrap();
     let too_old = Error::TooOld { read_at: plait_base::Seqno(1), horizon: plait_base::Seqno(2) };
