@@ -83,7 +83,7 @@ fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
     for (field, value) in [
         ("clients", 4),
         ("keys", 1),
-        ("pause_us", 900_000),
+        ("pause_us", 800_000),
         ("read_per_mille", 500),
         ("roam_per_mille", 1000),
     ] {

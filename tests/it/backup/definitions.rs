@@ -228,7 +228,7 @@ fn definitions_that_older_releases_have_stored_keep_their_meaning() {
     }
     db.run("INSERT INTO o (id, n) VALUES (1, 5); ALTER TABLE o MODIFY n INT FIRST, ADD m INT");
     assert!(db.ask("SHOW CREATE VIEW v").contains("AS SELECT `id`, `n`, `g`, concat(id, 'y') FROM o"));
-    assert!(db.ask("SHOW CREATE TABLE o").contains("AS (concat(o.`n`, 'y'))"));
+    assert!(db.ask("SHOW CREATE TABLE o").contains("AS (/*plait rules 1*/ concat(o.`n`, 'y'))"));
     db.says(&[("RENAME TABLE o TO p", "error: Unknown column 'o.n'")]);
     for db in [&mut db.restored().0, &mut db] {
         db.says(&[("SELECT * FROM v", "1,5,5y,1y")]);

@@ -122,7 +122,8 @@ impl Session {
         store: &Store,
         now: Mono,
     ) -> ControlFlow<Flow, Box<Working>> {
-        match self.shortage(error, working.lacks_memory_since, store, now).filter(|_| !working.is_told) {
+        let may_wait = !working.is_told && !working.frees_abandoned_locks();
+        match self.shortage(error, working.lacks_memory_since, store, now).filter(|_| may_wait) {
             None => ControlFlow::Continue(working),
             Some(Shortage::OldVersions) => {
                 ControlFlow::Break(self.wait_for_memory(job, working, store.old_bytes(), now))

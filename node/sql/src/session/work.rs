@@ -109,6 +109,12 @@ impl Working {
         })
     }
 
+    /// Returns whether this is the node's own release of named locks. It is tried again at each tick, and would hold up later ones.
+    pub(super) fn frees_abandoned_locks(&self) -> bool {
+        let writes_locks = |own: &Txn| own.written().any(|(table, _)| table == plait_store::named::TABLE);
+        matches!(self.work, Work::Steps(_)) && self.own.as_ref().is_some_and(writes_locks)
+    }
+
     /// Returns whether the simulator may undo the statement after this slice. It does so once, so the statement ends.
     fn may_begin_again(&self, turn: &Turn) -> bool {
         let is_on_rows = matches!(&self.work, Work::Sql(statement) if statement.is_running());
