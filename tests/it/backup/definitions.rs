@@ -236,6 +236,28 @@ fn definitions_that_older_releases_have_stored_keep_their_meaning() {
 }
 
 #[test]
+fn rows_and_definitions_that_older_releases_have_allowed_come_back() {
+    let mut db = Db::new();
+    // An ALTER still converts without MySQL's limits.
+    db.run(
+        "CREATE TABLE t (at DATETIME, s MEDIUMTEXT, word VARBINARY(9), day DATE AS (/*plait rules 5*/ DATE(at)) STORED, \
+         UNIQUE ((/*plait rules 5*/ CAST(word AS CHAR(9))))); \
+         INSERT INTO t (at, s, word) VALUES ('2040-01-01', REPEAT('ж', 40000), 'a'), ('1960-01-01', '', 'A'); \
+         ALTER TABLE t MODIFY at TIMESTAMP NULL, MODIFY s TEXT",
+    );
+
+    let (mut restored, left_out) = db.restored();
+    assert_eq!(left_out, [""; 0]);
+    restored.says(&[
+        ("SELECT YEAR(at), LENGTH(s), word FROM t ORDER BY at", "1960,0,A 2040,80000,a"),
+        ("INSERT INTO t (at) VALUES ('2040-01-01')", "error: Incorrect datetime value"),
+        ("SET time_zone = '+09:00'", ""),
+        ("INSERT INTO t (at, word) VALUES ('2026-03-01 08:00:00', 'b')", ""),
+        ("SELECT day FROM t WHERE word = 'b'", "2026-02-28"),
+    ]);
+}
+
+#[test]
 fn a_broken_part_of_a_table_costs_no_row_and_no_other_part() {
     let mut db = Db::new();
     db.run(
