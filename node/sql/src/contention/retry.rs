@@ -9,7 +9,6 @@
 //!   must also get from the cluster's queue, and for a search that meets a transaction of another node.
 
 use super::asking::OTHER_NODE;
-use super::inquiries::Stage;
 use super::table_locks;
 use crate::local::Local;
 use crate::risks::watch;
@@ -196,7 +195,6 @@ impl Session {
         }
         if local.queues.take_cluster_deadlock(ctx.connection)
             || local.queues.is_victim(ctx.connection)
-            || local.queues.inquiries.of(ctx.connection).is_some_and(|it| it.stage == Stage::Refused)
             || zoo::on(Bug::WaiterTakenForVictim) && local.queues.waits(ctx.connection)
         {
             rare::mark(Site::DeadlockLost);

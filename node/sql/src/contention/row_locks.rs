@@ -15,7 +15,7 @@ pub(crate) mod report;
 #[cfg(test)]
 mod tests;
 
-use super::inquiries::Inquiries;
+use super::inquiries::{Inquiries, Stage};
 use super::row_queues::{Letter, Member};
 use granted::Granted;
 use plait_base::{Mono, Seqno, Wall};
@@ -289,9 +289,10 @@ impl RowLockTable {
         self.losers.get_mut(&me).into_iter().for_each(|it| it.1 = true);
     }
 
-    /// True, once, if the cluster's queues have refused a session. A session of this node that waits for it is the winner.
+    /// True if the cluster's queues, or the answer of another node, have refused a session. One that waits for it here is the winner.
     pub(crate) fn take_cluster_deadlock(&mut self, me: u64) -> bool {
-        let has_lost = self.cluster.take_deadlock(me);
+        let is_refused = self.inquiries.of(me).is_some_and(|it| it.stage == Stage::Refused);
+        let has_lost = self.cluster.take_deadlock(me) || is_refused;
         let mut waiters = self.waiting.keys().copied();
         if has_lost && let Some(winner) = waiters.find(|it| self.awaited_by(*it).any(|holder| holder == me)) {
             self.losers.insert(me, (winner, false));
