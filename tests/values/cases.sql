@@ -235,3 +235,109 @@ SELECT COUNT(*) FROM t FOR UPDATE
 CREATE TABLE t (a INT)
 INSERT INTO t VALUES (1)
 SELECT a, a AS b, COUNT(*) FROM t GROUP BY a, b WITH ROLLUP
+
+-- A DECIMAL keeps its digits in JSON.
+CREATE TABLE t (price DECIMAL(30,2), j JSON)
+INSERT INTO t (price) VALUES (19.90), (12345678901234567.89)
+UPDATE t SET j = JSON_OBJECT('a', JSON_ARRAY(1, price, 0.00000010), 'p', price)
+UPDATE t SET j = JSON_ARRAY_APPEND(JSON_SET(j, '$.q', 1.10), '$.a', 100000000000000000000000)
+SELECT j, JSON_UNQUOTE(JSON_EXTRACT(j, '$.p')), JSON_VALUE(j, '$.q'), JSON_EXTRACT(j, '$.a[1]') FROM t
+SELECT CAST(JSON_EXTRACT(j, '$.p') AS DECIMAL(30,2)), JSON_CONTAINS(j, '1.1', '$.q'), JSON_REMOVE(j, '$.a') FROM t
+
+-- It does so in a generated column.
+CREATE TABLE t (price DECIMAL(9,2), label VARCHAR(30) AS (JSON_ARRAY(price)) STORED)
+INSERT INTO t (price) VALUES (20)
+SELECT label FROM t
+
+-- Under NO_BACKSLASH_ESCAPES a backslash is an ordinary character.
+SET sql_mode = 'NO_BACKSLASH_ESCAPES'
+CREATE TABLE t (s VARCHAR(9) DEFAULT 'a\n')
+INSERT INTO t VALUES ('c:\'), ("\""\"), ('\\'), ('\''\%'), (DEFAULT) /* ' */
+SELECT HEX(s) FROM t WHERE s IN ('c:\', '\\') OR s <> '\a' -- \'
+PREPARE p FROM 'SELECT HEX(''\0\'')'
+EXECUTE p
+SET sql_mode = ''
+INSERT INTO t VALUES (DEFAULT)
+SELECT HEX('\n'), COUNT(*) FROM t WHERE s = 'a\\n'
+
+-- A view, a function and a trigger keep that meaning.
+SET sql_mode = 'NO_BACKSLASH_ESCAPES'
+CREATE TABLE t (s VARCHAR(9))
+CREATE VIEW w AS SELECT HEX('\t\') AS h
+CREATE FUNCTION f() RETURNS TEXT DETERMINISTIC RETURN HEX('\t\')
+CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.s = CONCAT(NEW.s, '\')
+INSERT INTO t VALUES ('a')
+SELECT h, f(), s FROM w, t
+SET sql_mode = ''
+INSERT INTO t VALUES ('b')
+SELECT h, f(), s FROM w, t ORDER BY s
+
+-- A function from another mode keeps its escapes.
+CREATE FUNCTION f() RETURNS TEXT DETERMINISTIC RETURN CONCAT(HEX('\t'), 'a%' LIKE 'a\%')
+SET sql_mode = 'NO_BACKSLASH_ESCAPES'
+SELECT f()
+
+-- A table that is locked for reading can't be written.
+CREATE TABLE t (n INT)
+LOCK TABLES t READ
+SELECT COUNT(*) FROM t
+INSERT INTO t VALUES (1)
+
+-- Nor can its rows be locked for an update.
+CREATE TABLE t (n INT)
+LOCK TABLES t READ
+SELECT * FROM t FOR UPDATE
+
+-- A session with locked tables can use no other.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+LOCK TABLES t WRITE
+INSERT INTO t SELECT * FROM u
+
+-- It can use temporary tables, and those that its views, triggers and foreign keys reach.
+CREATE TABLE p (id INT PRIMARY KEY)
+INSERT INTO p VALUES (1)
+CREATE TABLE t (n INT, FOREIGN KEY (n) REFERENCES p (id))
+CREATE TABLE seen (n INT)
+CREATE TABLE u (n INT)
+CREATE VIEW w AS SELECT * FROM u
+CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW INSERT INTO seen VALUES (NEW.n)
+CREATE TEMPORARY TABLE own (n INT)
+LOCK TABLES t WRITE, w READ
+INSERT INTO own VALUES (1)
+INSERT INTO t SELECT * FROM own
+SELECT COUNT(*) FROM w
+SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = 'v'
+UNLOCK TABLES
+SELECT * FROM seen
+
+-- An id follows a chosen one of 2^63 or more.
+CREATE TABLE t (id BIGINT UNSIGNED AUTO_INCREMENT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (9223372036854775810, 1)
+INSERT INTO t (n) VALUES (2)
+SELECT n FROM t ORDER BY id
+
+-- It does so in one statement.
+CREATE TABLE t (id BIGINT UNSIGNED AUTO_INCREMENT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (9223372036854775810, 1), (NULL, 2)
+SELECT n FROM t ORDER BY id
+
+-- After a handler in a trigger has taken an error, the rows before it stay.
+CREATE TABLE t (id INT)
+CREATE TABLE u (id INT PRIMARY KEY)
+INSERT INTO u VALUES (2)
+CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN DECLARE CONTINUE HANDLER FOR 1062 BEGIN END; INSERT INTO u VALUES (1), (2), (3); END
+INSERT INTO t VALUES (1)
+SELECT * FROM u
+
+-- The failing row does not stay, nor does its cascade.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE a (p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)
+CREATE TABLE b (p INT, FOREIGN KEY (p) REFERENCES p (id))
+INSERT INTO p VALUES (1), (2), (3)
+INSERT INTO a VALUES (1), (2), (3)
+INSERT INTO b VALUES (2)
+CREATE FUNCTION f() RETURNS INT DETERMINISTIC BEGIN DECLARE CONTINUE HANDLER FOR 1451 BEGIN END; DELETE FROM p ORDER BY id; RETURN 1; END
+SELECT f()
+SELECT * FROM p
+SELECT * FROM a ORDER BY p

@@ -439,7 +439,6 @@ fn checks_of_store(bug: store::Bug) -> &'static [&'static str] {
         | S::CallUsesUpLevel
         | S::HandlerTakesConflict
         | S::AttemptKeepsRowCount => &[SERIAL, "error 1213"],
-        S::HandledStatementStays => &[SERIAL, "error 9999"],
         S::UnpublishedReleaseMissed => &[SERIAL, "invariant"],
         S::PeerDownEndsSessions => &["cause"],
         S::ImportForgetsDeletes => &["state"],

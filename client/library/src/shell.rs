@@ -30,13 +30,15 @@ pub struct Shell {
     session: Session,
     in_transaction: bool,
     is_latin1: bool,
+    no_backslash_escapes: bool,
 }
 
 impl Shell {
     /// Takes over a new session. If its node refuses that, because it is cut off or of an older release, the session keeps
     /// the settings that it has.
     pub async fn open(session: Session) -> Result<Shell, Error> {
-        let mut shell = Shell { session, in_transaction: false, is_latin1: false };
+        let mut shell =
+            Shell { session, in_transaction: false, is_latin1: false, no_backslash_escapes: false };
         shell.session.reply(Kind::Attach(wire::Attach {}), false).await.map(|_| shell)
     }
 
@@ -53,6 +55,11 @@ impl Shell {
     /// True if `SET NAMES` has announced Latin-1.
     pub fn is_latin1(&self) -> bool {
         self.is_latin1
+    }
+
+    /// True if `sql_mode` has `NO_BACKSLASH_ESCAPES`.
+    pub fn no_backslash_escapes(&self) -> bool {
+        self.no_backslash_escapes
     }
 
     /// Runs statements that are separated by semicolons, until one fails.
@@ -73,9 +80,9 @@ impl Shell {
     async fn ask(&mut self, kind: Kind) -> Result<Answer, Error> {
         let mut reply = self.session.reply(kind, true).await?;
         let (warnings, wants_file) = (std::mem::take(&mut reply.warnings), reply.wants_file.take());
-        let state = (reply.in_transaction, reply.is_latin1);
+        let state = (reply.in_transaction, reply.is_latin1, reply.no_backslash_escapes);
         let results = link::settle(reply)?.results;
-        (self.in_transaction, self.is_latin1) = state;
+        (self.in_transaction, self.is_latin1, self.no_backslash_escapes) = state;
         let warning = |wire::Warning { level, code, message }| Warning { level, code, message };
         Ok(Answer { results, warnings: warnings.into_iter().map(warning).collect(), wants_file })
     }

@@ -39,6 +39,21 @@ pub enum Kind {
 pub struct Lexer<'s> {
     bytes: &'s [u8],
     at: usize,
+    backslash: Backslash,
+}
+
+/// What a backslash between quotes is. The mode `NO_BACKSLASH_ESCAPES` makes it an ordinary character.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Backslash {
+    #[default]
+    Escape,
+    Ordinary,
+}
+
+impl Backslash {
+    pub fn ordinary_if(has_mode: bool) -> Backslash {
+        if has_mode { Backslash::Ordinary } else { Backslash::Escape }
+    }
 }
 
 /// Returns whether a byte can be part of a name, a keyword or a number.
@@ -53,7 +68,11 @@ impl<'s> Lexer<'s> {
 
     /// Reads any bytes, from offset `at` on.
     pub fn resume(bytes: &'s [u8], at: usize) -> Lexer<'s> {
-        Lexer { bytes, at }
+        Lexer { bytes, at, backslash: Backslash::Escape }
+    }
+
+    pub fn with(self, backslash: Backslash) -> Lexer<'s> {
+        Lexer { backslash, ..self }
     }
 
     /// Reads the rest of a token that was `Unclosed` at the end of the previous line. `first` is the token's first byte.
@@ -88,7 +107,7 @@ impl<'s> Lexer<'s> {
         let (mut escaped, mut doubled) = (false, false);
         loop {
             let rest = &self.bytes[self.at..];
-            let escape = if quote == b'`' { quote } else { b'\\' };
+            let escape = if quote == b'`' || self.backslash == Backslash::Ordinary { quote } else { b'\\' };
             let Some(found) = memchr::memchr2(quote, escape, rest) else {
                 self.at = self.bytes.len();
                 return Kind::Unclosed;

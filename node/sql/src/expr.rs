@@ -103,7 +103,9 @@ impl Op {
     pub fn same(&self, other: &Op) -> bool {
         match (self, other) {
             (Op::Column(a), Op::Column(b)) => a == b,
-            (Op::Call(a), Op::Call(b)) => std::ptr::eq(a.function, b.function),
+            (Op::Call(a), Op::Call(b)) => {
+                std::ptr::eq(a.function, b.function) && a.rounds_json == b.rounds_json
+            }
             (Op::Compare(a, x), Op::Compare(b, y)) => (a, x) == (b, y),
             (Op::Arith(a), Op::Arith(b)) => a == b,
             (Op::Const(Datum::Int(a)), Op::Const(Datum::Int(b))) => a == b,

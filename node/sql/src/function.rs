@@ -180,6 +180,8 @@ pub struct Call {
     pub yielded: Yielded,
     /// The collation by which the function compares texts.
     pub collation: Collation,
+    /// True if the fractions of a document become doubles, as in a definition from before version 7 of the rules.
+    pub rounds_json: bool,
     args: Box<[Typed]>,
 }
 
@@ -275,7 +277,7 @@ impl Call {
                 fraction: arg.fraction(),
             }
         };
-        Ok(Call { function, yielded, collation, args: args.iter().map(typed).collect() })
+        Ok(Call { function, yielded, collation, rounds_json: false, args: args.iter().map(typed).collect() })
     }
 
     /// Evaluates the call for one row, and charges its cost to `checks`.

@@ -10,7 +10,7 @@ pub(crate) mod complete;
 pub(crate) mod cursor;
 pub(crate) mod delimited;
 pub(crate) mod dialect;
-mod escapes;
+pub mod escapes;
 pub(crate) mod event;
 pub(crate) mod expression;
 pub(crate) mod forms;

@@ -4,6 +4,7 @@ use crate::function::Warning;
 pub use crate::param::Param;
 use crate::parse::delimited::{File, WantedFile};
 use plait_base::Seqno;
+use plait_base::lexer::Backslash;
 use plait_store::{Charset, Collation, ColumnHead, Isolation, StepResult, TableDef, Value};
 use std::collections::BTreeMap;
 
@@ -286,6 +287,7 @@ pub struct Reply {
     pub rest: Rest,
     pub patience: Patience,
     pub texts: Texts,
+    pub backslash: Backslash,
     /// The last statement is a LOAD DATA. It has no result yet: it runs when [`Request::File`] brings this file.
     pub wants_file: Option<Box<WantedFile>>,
     /// The database that the session has selected since the last reply.
@@ -305,6 +307,7 @@ impl Default for Reply {
             rest: Rest::Nothing,
             patience: Patience::default(),
             texts: Texts::default(),
+            backslash: Backslash::Escape,
             wants_file: None,
             selected: None,
         }

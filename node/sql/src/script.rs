@@ -275,6 +275,7 @@ impl Script {
         }
         vars.params.clear();
         vars.param_variables.clear();
+        vars.has_more_statements = self.rest.as_ref().is_some_and(|rest| rest.len() > 1);
         if let What::Execute(asked) = &mut self.what {
             let Some((number, params)) = asked.take() else { return Ok(None) };
             let prepared = vars.prepared_statements.get(number)?.clone();
@@ -297,6 +298,7 @@ impl Script {
             if statements.is_empty() && !only_comment {
                 return Err(Error::Sql { code: 1065, state: "42000", message: "Query was empty".into() });
             }
+            vars.has_more_statements = statements.len() > 1;
             self.rest = Some(statements);
             if only_comment {
                 return Ok(Some(vec![done()]));
@@ -315,7 +317,8 @@ impl Script {
                         what: "statements after LOAD DATA in one request".into(),
                     });
                 }
-                let (load, file) = load::parse(&mut tokens, vars.state.system.database.charset())?;
+                let (load, file) =
+                    load::parse(&mut tokens, vars.state.system.database.charset(), vars.mode().backslash())?;
                 vars.state.warnings.clear();
                 (vars.load, vars.wants_file) = (Some(Box::new(load)), Some(Box::new(file)));
                 Ok(None)

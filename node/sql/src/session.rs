@@ -237,7 +237,7 @@ impl Session {
                 return Ok(());
             }
             Request::Prepare(text) => {
-                self.job = Some(Job::new(Plan::Sql(Script::prepare(text))));
+                self.job = Some(Job::new(Plan::Sql(Script::prepare(self.vars.mode().escaped(text)))));
                 return Ok(());
             }
             Request::Execute { number, params } => {
@@ -245,7 +245,7 @@ impl Session {
                 return Ok(());
             }
             Request::Sql { text, multi } => {
-                let script = Script::new(text, multi);
+                let script = Script::new(self.vars.mode().escaped(text), multi);
                 self.job = Some(Job::new(Plan::Sql(script)));
                 return Ok(());
             }
@@ -513,6 +513,7 @@ impl Session {
             rest,
             patience: self.vars.state.system.patience,
             texts: self.vars.texts(),
+            backslash: self.vars.mode().backslash(),
             wants_file: self.vars.wants_file.take(),
             selected: std::mem::take(&mut self.vars.has_selected)
                 .then(|| self.vars.database.clone())

@@ -406,6 +406,10 @@ impl RowWrite {
     ) -> Result<(), Stop> {
         let (table, info) = (&target.table, &target.table.info);
         if let Some(at) = info.def.auto_increment.filter(|at| self.new.get(*at) == Some(&Value::Null)) {
+            let (txn, store, _) = cx.env.reader(table);
+            if txn.has_huge_id(store, info.id) {
+                crate::bind::unsupported("a generated id in a table with an id of 2^63 or more")?
+            }
             self.drew = cx.env.new_id(table, ids, left)?;
             self.new[at] = Value::Int(self.drew);
             cx.env.vars.counts.generated_ids += 1;
@@ -427,7 +431,8 @@ impl RowWrite {
 
     fn write(&mut self, target: &Target, cx: &mut Cx<'_, '_>) -> Result<(), Stop> {
         if self.stage == Stage::Write {
-            self.before = self.rules.ignore.then(|| cx.env.place());
+            let may_go_on = self.rules.ignore || cx.env.vars.locals.caller.is_some();
+            self.before = may_go_on.then(|| cx.env.place());
             let (info, (txn, store, _)) = (&target.table.info, cx.env.reader(&target.table));
             let key = std::mem::take(&mut self.key);
             let changed = match (self.event, self.found.take()) {
@@ -448,7 +453,7 @@ impl RowWrite {
         Ok(())
     }
 
-    /// Skips the row, if IGNORE allows that for this failure.
+    /// Undoes the row, if IGNORE or a handler may go on without it. Skips it, if IGNORE allows that for this failure.
     fn forgive(&mut self, stop: Stop, cx: &mut Cx<'_, '_>) -> Result<(), Stop> {
         use Error::{Check, DuplicateKey, HasChildren, NoParent};
         let (Stop::Fail(error), Some(before)) = (&stop, self.before) else { return Err(stop) };
@@ -456,6 +461,9 @@ impl RowWrite {
             return Err(stop);
         }
         cx.env.back_to(before);
+        if !self.rules.ignore {
+            return Err(stop);
+        }
         cx.checks.warn("Warning", error.code().0, error.mysql_text(&cx.env.vars.home));
         (self.stage, self.outcome) =
             (Stage::Done, Written::Skipped { duplicate: matches!(**error, DuplicateKey { .. }) });

@@ -12,8 +12,7 @@
 
 mod cells;
 
-use crate::apply::UNIT_BYTES;
-use crate::apply::{class_of, used_id};
+use crate::apply::{UNIT_BYTES, class_of};
 use crate::check::{Compile, Conditions};
 use crate::definition::{Check, Column, ColumnType, ForeignKey, Form, IndexDef, IndexPart, TableDef};
 use crate::error::Error;
@@ -368,7 +367,7 @@ impl Store {
                 }
                 table.indexes = indexes;
                 let (name, marks) = (info.name().to_owned(), table.marks().all_below(ids_from));
-                table.known = table.known.all_below(ids_from);
+                table.known.highest = table.known.highest.all_below(ids_from);
                 if !table.names.contains(&name) {
                     table.names.push(name.clone());
                 }
@@ -379,7 +378,7 @@ impl Store {
                 self.next_table += 1;
                 let new = copy.info().id;
                 copy.heads[0].marks = copy.heads[0].marks.all_below(ids_from);
-                copy.known = copy.known.all_below(ids_from);
+                copy.known.highest = copy.known.highest.all_below(ids_from);
                 copy.hash.add(&table_key(new), &catalogue::value(copy.head()));
                 self.state.join(&copy.hash);
                 self.take_out(seqno, id);
@@ -479,7 +478,7 @@ fn same(old: &IndexDef, new: &IndexDef, cells: &[Source]) -> bool {
         cells[new.column] == Source::Column(old.column) && old.prefix == new.prefix && old.desc == new.desc
     };
     old.unique == new.unique
-        && old.fulltext == new.fulltext
+        && (old.fulltext, old.parser) == (new.fulltext, new.parser)
         && old.parts.len() == new.parts.len()
         && old.parts.iter().zip(&new.parts).all(|(old, new)| part(old, new))
 }
@@ -554,8 +553,7 @@ fn copied(
     }
     fits(&[], &key)?;
     let version = Version { seqno, body: Body::Row(&row::encode(&new)) };
-    if let Some(id) = version.raw().and_then(|row| used_id(&info, &key, row)) {
-        copy.known.lift(class_of(id), id);
+    if let Some(id) = version.raw().and_then(|row| copy.known.see(&info, &key, row)) {
         copy.heads[0].marks.lift(class_of(id), id);
     }
     let value = row_value(version).expect("a row is remembered");

@@ -391,9 +391,9 @@ impl Store {
                 let cells = cells.iter().map(|(at, cell)| (*at, cell.as_ref()));
                 patched = now.and_then(|now| row::patch(&now, cells));
                 let row = patched.as_deref().expect("the update was certified against this row");
-                if changes_id && let Some(used) = used_id(&info, key, row) {
+                if changes_id {
                     // The replicated marks stay as they are, so the verdicts of old logs do too.
-                    table.known.lift(class_of(used), used);
+                    table.known.see(&info, key, row);
                 }
                 Body::Row(row)
             }
@@ -460,9 +460,9 @@ impl Store {
     /// a client chose the id.
     fn note_id(&mut self, id: TableId, key: &[u8], row: &[u8], seqno: Seqno) {
         let table = self.tables.get_mut(&id).expect("the write-set was certified against this table");
-        let Some(value) = used_id(table.info(), key, row) else { return };
+        let info = Arc::clone(table.info());
+        let Some(value) = table.known.see(&info, key, row) else { return };
         let slot = class_of(value);
-        table.known.lift(slot, value);
         let mut marks = table.marks();
         if value > marks.of(slot) {
             marks.lift(slot, value);
@@ -508,7 +508,7 @@ impl Store {
         let id = TableId(self.next_table);
         self.next_table += 1;
         let mut table = Table::new(TableInfo::new(id, 1, seqno, def, self.compile), (seqno, marks));
-        table.known = marks;
+        table.known.highest = marks;
         let value = catalogue::value(table.head());
         Store::hash_in(&mut self.state, &mut table.hash, &table_key(id), &value);
         self.add_table(table);
@@ -665,19 +665,6 @@ fn extra(op: &Op) -> Vec<u8> {
         extra.extend(format!("{now:?}").into_bytes());
     }
     extra
-}
-
-/// The row's auto-increment or hidden id, if any.
-pub(crate) fn used_id(info: &TableInfo, key: &[u8], row: &[u8]) -> Option<i64> {
-    let value = match info.def.auto_increment {
-        Some(at) => row::cell(row, at),
-        None if info.hidden_key() => key::decode(key).ok()?.pop()?,
-        None => return None,
-    };
-    match value {
-        crate::Value::Int(n) if n > 0 => Some(n),
-        _ => None,
-    }
 }
 
 /// The slot that owns the class of `id` (its remainder modulo 3). `id` must be positive.

@@ -429,6 +429,7 @@ pub struct IndexDef {
     pub comment: String,
     /// True if the key holds the words of its columns, for `MATCH`.
     pub fulltext: bool,
+    pub parser: crate::fulltext::Parser,
 }
 
 /// A column of a secondary key.

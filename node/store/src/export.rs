@@ -5,7 +5,6 @@
 //! and the header (`Head`) at `n` behaves exactly like the original.
 //! Not here: storage and transport of the rows (replica, host).
 
-use crate::apply::{class_of, used_id};
 use crate::check::Compile;
 use crate::key::Key;
 use crate::op::RULES;
@@ -334,8 +333,9 @@ impl Importer {
                     table.changed = table.changed.max(seqno);
                 }
                 let info = std::sync::Arc::clone(table.info());
-                let used = info.row(version).and_then(|row| used_id(&info, place, &row));
-                used.into_iter().for_each(|id| table.known.lift(class_of(id), id));
+                if let Some(row) = info.row(version) {
+                    table.known.see(&info, place, &row);
+                }
                 self.batches.resize_with(table.indexes.len(), Batch::default);
                 crate::index::enter(&mut table.indexes, &mut self.batches, &info, place, version);
                 table.rows.insert(place, version);

@@ -4,7 +4,7 @@
 //! transaction's own writes, and is certified like any other key.
 //! Invariant: the words of a text depend on nothing but the rules here, not even on a version of Unicode, because
 //! verdicts depend on them.
-//! Source: InnoDB's default parser, its token sizes and its list of stopwords.
+//! Source: InnoDB's default parser and MySQL's ngram parser, their token sizes and their list of stopwords.
 //! Not here: the work for a large text, which is done in slices (`large`), and the meaning of `MATCH … AGAINST` (the SQL crate).
 
 pub(crate) mod large;
@@ -22,13 +22,16 @@ use std::sync::Arc;
 /// Lengths of the words that are indexed, in characters.
 pub const WORD_CHARS: RangeInclusive<usize> = 3..=84;
 
-/// Maximum size of a [`piece`], in bytes.
+/// Maximum size of a [`Parser::piece`], in bytes.
 const PIECE_BYTES: usize = 4 << 10;
 
 const STOPWORDS: [&str; 18] = [
     "about", "are", "com", "for", "from", "how", "that", "the", "this", "und", "was", "what", "when",
     "where", "who", "will", "with", "www",
 ];
+
+/// The parser of pairs leaves out each that contains a stopword. These are the stopwords without `a` and `i`, which are two more.
+const STOP_PAIRS: [&str; 8] = ["be", "by", "de", "en", "of", "on", "or", "to"];
 
 /// Returns whether a character is part of words. All others separate words: blanks, punctuation and symbols.
 pub fn is_letter(c: char) -> bool {
@@ -45,30 +48,65 @@ pub fn is_letter(c: char) -> bool {
     }
 }
 
-/// All words of a text, in order. Only those that pass [`is_indexed`] are in a key.
-pub fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|c| !is_letter(c)).filter(|word| !word.is_empty())
+/// How a key cuts a text into words.
+#[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
+pub enum Parser {
+    /// Each run of letters is a word.
+    #[default]
+    Words,
+    /// Each two neighbouring letters are a word (`WITH PARSER ngram`). That suits languages without blanks.
+    Ngrams,
 }
 
-/// The piece of a UTF-8 text from byte `at` on that can be read without a pause, and the byte at which the next begins.
-/// No piece ends inside a word. A word that is far too long to be indexed may be left out.
-pub fn piece(text: &[u8], at: usize) -> (&str, usize) {
-    let window = &text[at..text.len().min(at + PIECE_BYTES)];
-    let valid = window.utf8_chunks().next().map_or("", |chunk| chunk.valid());
-    if at + window.len() == text.len() {
-        return (valid, text.len());
+impl Parser {
+    /// All words of a text, in order. Only those that pass [`Parser::is_indexed`] are in a key.
+    pub fn words(self, text: &str) -> impl Iterator<Item = &str> {
+        // As in MySQL, only signs of ASCII stand between pairs.
+        let separates = move |c: char| !is_letter(c) && (self == Parser::Words || c.is_ascii());
+        let (mut runs, mut run) = (text.split(separates), "");
+        std::iter::from_fn(move || {
+            loop {
+                let mut letters = run.chars();
+                match (self, letters.next(), letters.next()) {
+                    (Parser::Words, Some(_), _) => return Some(std::mem::take(&mut run)),
+                    (Parser::Ngrams, Some(first), Some(second)) => {
+                        let pair = &run[..first.len_utf8() + second.len_utf8()];
+                        run = &run[first.len_utf8()..];
+                        return Some(pair);
+                    }
+                    _ => run = runs.next()?,
+                }
+            }
+        })
     }
-    match valid.char_indices().rfind(|(_, c)| !is_letter(*c)) {
-        Some((last, c)) => (&valid[..last], at + last + c.len_utf8()),
-        // The next piece begins with enough of this word to leave it out too.
-        None => ("", at + valid.floor_char_boundary(PIECE_BYTES / 2).max(1)),
-    }
-}
 
-/// Returns false for a word that is too short, too long or too common to be indexed.
-pub fn is_indexed(word: &str) -> bool {
-    WORD_CHARS.contains(&word.chars().count())
-        && !STOPWORDS.iter().any(|stopword| stopword.eq_ignore_ascii_case(word))
+    /// The piece of a UTF-8 text from byte `at` on that can be read without a pause, and the byte at which the next begins.
+    /// Each word is in one piece. A word that is far too long to be indexed may be left out.
+    pub fn piece(self, text: &[u8], at: usize) -> (&str, usize) {
+        let window = &text[at..text.len().min(at + PIECE_BYTES)];
+        let valid = window.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+        if at + window.len() == text.len() {
+            return (valid, text.len());
+        }
+        if self == Parser::Ngrams {
+            // Its last letter begins the first pair of the next piece.
+            return (valid, at + valid.char_indices().next_back().map_or(0, |(last, _)| last).max(1));
+        }
+        match valid.char_indices().rfind(|(_, c)| !is_letter(*c)) {
+            Some((last, c)) => (&valid[..last], at + last + c.len_utf8()),
+            // The next piece begins with enough of this word to leave it out too.
+            None => ("", at + valid.floor_char_boundary(PIECE_BYTES / 2).max(1)),
+        }
+    }
+
+    /// Returns false for a word that is too short, too long or too common to be indexed.
+    pub fn is_indexed(self, word: &str) -> bool {
+        let is_among = |stopwords: &[&str]| stopwords.iter().any(|it| it.eq_ignore_ascii_case(word));
+        match self {
+            Parser::Words => WORD_CHARS.contains(&word.chars().count()) && !is_among(&STOPWORDS),
+            Parser::Ngrams => !word.contains(['a', 'A', 'i', 'I']) && !is_among(&STOP_PAIRS),
+        }
+    }
 }
 
 /// The key part of a word. Words that are equal under the collation have the same term.
@@ -88,7 +126,8 @@ pub(crate) fn terms(info: &TableInfo, def: &IndexDef, row: &[u8]) -> BTreeSet<Ve
     let (mut terms, collation) = (BTreeSet::new(), collation(info, def));
     for part in &def.parts {
         if let Value::Text(text) = row::cell(row, part.column) {
-            terms.extend(words(&text).filter(|word| is_indexed(word)).map(|word| term(word, collation)));
+            let words = def.parser.words(&text).filter(|word| def.parser.is_indexed(word));
+            terms.extend(words.map(|word| term(word, collation)));
         }
     }
     terms
@@ -99,10 +138,10 @@ pub(crate) fn has_term(info: &TableInfo, def: &IndexDef, row: &[u8], wanted: &[u
     let (mut made, collation) = (Vec::new(), collation(info, def));
     def.parts.iter().any(|part| {
         let Value::Text(text) = row::cell(row, part.column) else { return false };
-        words(&text).any(|word| {
+        def.parser.words(&text).any(|word| {
             made.clear();
             collation.push_key(&mut made, word);
-            made == wanted && is_indexed(word)
+            made == wanted && def.parser.is_indexed(word)
         })
     })
 }

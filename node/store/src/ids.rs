@@ -116,7 +116,8 @@ impl Blocks {
     fn above(&self, Class { slot, step }: Class, table: &Table) -> i64 {
         // The marks of the unused slots say where the table's counter was set to.
         let set = slot.others().filter(|_| step == 1).map(|other| table.marks().of(other)).max();
-        let known = if step == 1 || has_room(table) { table.known_max() } else { table.known.of(slot) };
+        let known =
+            if step == 1 || has_room(table) { table.known_max() } else { table.known.highest.of(slot) };
         self.given.max(known).max(set.unwrap_or(known))
     }
 

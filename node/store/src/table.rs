@@ -6,6 +6,7 @@
 //! applied; a tombstone stays until it is purged.
 //! Not here: visibility (`txn`), conflicts (`certify`).
 
+use crate::apply::class_of;
 use crate::check::{Compile, Conditions};
 use crate::definition::{ColumnHead, ColumnType, IndexDef, IndexPart, Origin, TableDef};
 use crate::error::Error;
@@ -222,6 +223,30 @@ pub(crate) struct TableHead {
     pub marks: Marks,
 }
 
+/// The ids that a node has seen in a table's rows.
+#[derive(Debug, Default, Clone, Copy)]
+pub(crate) struct SeenIds {
+    pub highest: Marks,
+    /// True if one was 2^63 or more. No id can be generated above that.
+    pub has_huge: bool,
+}
+
+impl SeenIds {
+    /// Notes a row's auto-increment or hidden id, and returns it if it is one that could be generated.
+    pub fn see(&mut self, info: &TableInfo, key: &[u8], row: &[u8]) -> Option<i64> {
+        let value = match info.def.auto_increment {
+            Some(at) => row::cell(row, at),
+            None if info.hidden_key() => key::decode(key).ok()?.pop()?,
+            None => return None,
+        };
+        self.has_huge |= matches!(value, Value::UInt(_));
+
+        let Value::Int(id @ 1..) = value else { return None };
+        self.highest.lift(class_of(id), id);
+        Some(id)
+    }
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct Table {
     /// History of the table's definition and id high-water marks, kept for snapshots. The last element is
@@ -231,7 +256,7 @@ pub(crate) struct Table {
     pub dropped: Option<Seqno>,
     /// The highest row id seen by this node in each class (id modulo 3). It is needed because a client may
     /// explicitly insert an id from one of this node's reserved blocks.
-    pub known: Marks,
+    pub known: SeenIds,
     /// Seqno of the last change of the table.
     pub changed: Seqno,
     pub rows: StoredRows,
@@ -260,7 +285,7 @@ impl Table {
             names: vec![info.name().to_owned()],
             heads: vec![TableHead { seqno: marks.0, info: Arc::new(info), marks: marks.1 }],
             dropped: None,
-            known: Marks::default(),
+            known: SeenIds::default(),
             rows: StoredRows::default(),
             removed: BTreeMap::new(),
             live: 0,
@@ -295,7 +320,7 @@ impl Table {
 
     /// The highest used id that this node has seen.
     pub fn known_max(&self) -> i64 {
-        self.known.0.into_iter().max().unwrap_or(0)
+        self.known.highest.0.into_iter().max().unwrap_or(0)
     }
 
     /// Sets a new definition or new id high-water marks. They take effect at `head.seqno`.

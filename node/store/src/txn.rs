@@ -168,6 +168,7 @@ struct Part {
     rows_bytes: u64,
     /// The highest value that an insert has given the auto-increment column, or 0.
     highest_id: i64,
+    has_huge_id: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -469,6 +470,7 @@ impl Txn {
             places_bytes: 0,
             rows_bytes: 0,
             highest_id: 0,
+            has_huge_id: false,
         })
     }
 

@@ -157,8 +157,6 @@ plait_base::planted_bugs! {
     DefinitionNotAwaited,
     /// A handler in a function or trigger takes a conflict, so that the statement goes on with an old row.
     HandlerTakesConflict,
-    /// A statement in a function or trigger keeps its first rows after a handler has taken its error.
-    HandledStatementStays,
     /// A node tells a search that none of its open transactions is in the way.
     OpenWriteHidden,
     /// A search goes on without the answer of a silent node, and does not fence it.

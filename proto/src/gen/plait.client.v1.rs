@@ -223,6 +223,9 @@ pub struct Reply {
     /// The last statement is a LOAD DATA LOCAL. It runs when the next request brings the file with this name.
     #[prost(string, optional, tag = "9")]
     pub wants_file: ::core::option::Option<::prost::alloc::string::String>,
+    /// True if `sql_mode` has NO_BACKSLASH_ESCAPES.
+    #[prost(bool, tag = "10")]
+    pub no_backslash_escapes: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Warning {

@@ -1,5 +1,6 @@
 //! The parsers of files that people write: SQL scripts, and histories in EDN.
 
+use plait_base::lexer::Backslash;
 use plait_base::lexer::{Kind, Lexer};
 use plait_check::{Ask, Format, Workload};
 use plait_wire::mysql::{literal, split};
@@ -49,7 +50,7 @@ pub fn sql_script(script: &[u8]) {
     for statement in statements {
         assert!(has(b"*/*") || Lexer::resume(&statement.bytes, 0).all(|token| token.kind != Kind::Unclosed));
         let was_text = std::str::from_utf8(&statement.bytes).is_ok();
-        assert!(literal::text(statement.bytes).is_ok() || !was_text);
+        assert!(literal::text(statement.bytes, Backslash::Escape).is_ok() || !was_text);
     }
 }
 

@@ -166,6 +166,12 @@ impl Session {
         self.connection.as_ref().and_then(is_in_transaction).unwrap_or(true)
     }
 
+    /// True if the last statement has succeeded, and left `NO_BACKSLASH_ESCAPES` in `sql_mode`.
+    pub fn no_backslash_escapes(&self) -> bool {
+        let last = self.connection.as_ref().and_then(Conn::last_ok_packet);
+        last.is_some_and(|it| it.status_flags().contains(StatusFlags::SERVER_STATUS_NO_BACKSLASH_ESCAPES))
+    }
+
     /// Runs a LOAD DATA LOCAL. The server gets this content, whichever file it asks for.
     pub async fn load(&mut self, text: &[u8], content: Vec<u8>) -> Result<Answer, Error> {
         if let Some(connection) = &mut self.connection {

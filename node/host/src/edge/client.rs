@@ -13,6 +13,7 @@ use crate::inbox::{Answer, Asked, Doors, ReplyTo};
 use crate::net::Net;
 use crate::node;
 use crate::task;
+use plait_base::lexer::Backslash;
 use plait_proto::cache::v1::cache_server::CacheServer;
 use plait_proto::client::v1 as wire;
 use plait_proto::client::v1::client_server::{Client, ClientServer};
@@ -134,12 +135,14 @@ struct Session {
     /// True once the client has attached itself. Any other client would not notice that a file is wanted.
     gives_files: bool,
     wanted: Option<Box<WantedFile>>,
+    backslash: Backslash,
 }
 
 impl Session {
     fn answered(&mut self, answer: Result<plait_sql::Reply, Error>) -> Result<plait_sql::Reply, Error> {
         self.busy = false;
         let reply = answer?;
+        self.backslash = reply.backslash;
         if reply.wants_file.is_some() && !self.gives_files {
             let message = "Loading local data is disabled; this client sends no files".into();
             let error = Error::Sql { code: 3948, state: "42000", message };
@@ -228,13 +231,10 @@ impl Reader {
             return refuse(Error::Misuse { why: "the request is empty".into() });
         };
         let attaches = matches!(kind, wire::request::Kind::Attach(_));
-        let wanted = match kind {
-            wire::request::Kind::File(_) => {
-                self.shared.state().sessions.get_mut(&lane).and_then(|it| it.wanted.take())
-            }
-            _ => None,
-        };
-        let asked = match translate::request(kind, &self.client, wanted).await {
+        let brings_file = matches!(kind, wire::request::Kind::File(_));
+        let last = |it: &mut Session| (it.wanted.take_if(|_| brings_file), it.backslash);
+        let (wanted, backslash) = self.shared.state().sessions.get_mut(&lane).map(last).unwrap_or_default();
+        let asked = match translate::request(kind, &self.client, wanted, backslash).await {
             Ok(asked) => asked,
             Err(error) => return refuse(error),
         };
@@ -254,9 +254,10 @@ impl Reader {
                 }
                 None if room => {
                     let id = self.doors.session();
-                    state
-                        .sessions
-                        .insert(lane, Session { id, busy: true, gives_files: attaches, wanted: None });
+                    state.sessions.insert(
+                        lane,
+                        Session { id, busy: true, gives_files: attaches, wanted: None, backslash },
+                    );
                     Ok(id)
                 }
                 None => Err(Error::Busy { what: "the sessions of one stream", max: SESSIONS_MAX as u64 }),

@@ -539,7 +539,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.client.database = reply.selected.take().or(self.client.database.take());
                 (self.in_transaction, self.patience) = (reply.in_transaction, reply.patience);
                 self.set_texts(reply.texts);
-                self.conn.set_status(reply.in_transaction, reply.autocommit);
+                self.conn.set_status(reply.in_transaction, reply.autocommit, reply.backslash);
                 let gtid = reply.seqno.map(|seqno| format!("{}:{}", self.shared.cluster, seqno));
                 let plain =
                     Okay { gtid: gtid.as_deref(), schema, warnings: reply.warnings, ..Okay::default() };

@@ -2,6 +2,7 @@
 
 use super::mysql::from_latin1;
 use plait_base::Outcome;
+use plait_base::lexer::Backslash;
 use plait_proto::client::v1 as wire;
 use plait_replica::Request as Ask;
 use plait_sql::{
@@ -10,11 +11,12 @@ use plait_sql::{
 use plait_wire::mysql::literal;
 
 /// Reads a request. The error says what is missing in it. `client` is the one that may attach itself to the session, and
-/// `wanted` the file that the session's last reply has asked for.
+/// `wanted` and `backslash` are from the session's last reply.
 pub async fn request(
     kind: wire::request::Kind,
     client: &Client,
     wanted: Option<Box<WantedFile>>,
+    backslash: Backslash,
 ) -> Result<Ask, Error> {
     use wire::request::Kind;
     Ok(Ask::Store(match kind {
@@ -31,7 +33,9 @@ pub async fn request(
             let file = tokio::task::spawn_blocking(|| wanted.with(bytes.into())).await;
             Request::File(file.map_err(|_| misuse("the node is stopping"))?.into())
         }
-        Kind::Latin1(bytes) => Request::Sql { text: literal::decoded(&bytes, from_latin1), multi: true },
+        Kind::Latin1(bytes) => {
+            Request::Sql { text: literal::decoded(&bytes, from_latin1, backslash), multi: true }
+        }
     }))
 }
 
@@ -122,6 +126,7 @@ pub fn reply(id: u64, answer: Result<Reply, Error>, home: &str) -> wire::Reply {
             warnings: reply.warning_list.into_iter().map(warning).collect(),
             in_transaction: reply.in_transaction,
             is_latin1: reply.texts.client == Charset::Latin1,
+            no_backslash_escapes: reply.backslash == Backslash::Ordinary,
             wants_file: reply.wants_file.map(|wanted| wanted.name),
         },
         Err(error) => refused(id, error, home),

@@ -251,7 +251,12 @@ impl Binder<'_, '_> {
                 Arg { kind, form, collation, constant: constant.as_ref() }
             })
             .collect();
-        let call = Call::new(function, &described, if is_json { Collation::JSON } else { collation })?;
+        let mut call = Call::new(function, &described, if is_json { Collation::JSON } else { collation })?;
+        call.rounds_json = !self.is_current()
+            && function.name.starts_with("JSON_")
+            && described
+                .iter()
+                .any(|arg| arg.form == Form::Json || matches!(arg.kind, ColumnType::Decimal { .. }));
         let ty = Type { form: call.yielded.form, ..Type::of(call.yielded.kind) };
         let ty = match ty.form {
             Form::Json => ty.collated(Collation::default(), Strength::Column),

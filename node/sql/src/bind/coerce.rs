@@ -91,7 +91,7 @@ impl Binder<'_, '_> {
             Target::Text { charset: Some(charset), .. } => {
                 ty.collated(charset.default_collation(), Strength::Column)
             }
-            Target::Json | Target::JsonValue(_) | Target::JsonScalar => {
+            Target::Json { .. } | Target::JsonValue(_) | Target::JsonScalar { .. } => {
                 ty.collated(Collation::default(), Strength::Column)
             }
             _ => ty.collated(self.env.vars.connection_collation(), Strength::Number),
@@ -136,7 +136,14 @@ impl Binder<'_, '_> {
             self.needs_new_rules("a DECIMAL of more than 38 digits")?;
         }
         // A text is parsed, and any other value is taken as it is.
-        if target == Target::Json && !expr.ty.is_text() && !expr.ty.is_bytes() && !self.first_rules {
+        if let Target::Json { keeps_digits } = &mut target {
+            *keeps_digits = expr.ty.is_json() && self.is_current();
+        }
+        if matches!(target, Target::Json { .. })
+            && !expr.ty.is_text()
+            && !expr.ty.is_bytes()
+            && !self.first_rules
+        {
             target = Target::JsonValue(crate::function::Yielded { kind: expr.ty.kind, form: expr.ty.form });
         }
         if target == Target::Signed && matches!(expr.ty.kind, ColumnType::UInt { .. }) {
@@ -182,7 +189,7 @@ impl Binder<'_, '_> {
                 let digits = self.converted(expr, Target::Digits(ColumnType::DateTime { digits: 6 }));
                 self.converted(digits, Target::Double)
             }
-            _ if expr.ty.form == Form::Json => self.converted(expr, Target::JsonScalar),
+            _ if expr.ty.form == Form::Json => self.converted(expr, self.json_scalar()),
             // An older CHECK keeps its meaning, in which a FLOAT has its decimal digits.
             _ if (expr.ty.kind, expr.ty.form) == (ColumnType::Float, Form::Plain)
                 && !self.is_older_formula() =>

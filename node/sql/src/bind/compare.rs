@@ -76,7 +76,7 @@ impl Binder<'_, '_> {
         let text =
             parts.iter().any(|part| part.ty.is_text() && part.ty.form != Form::Json && !part.ty.is_null());
         for part in parts.iter_mut().filter(|part| part.ty.form == Form::Json) {
-            self.convert(part, Target::JsonScalar);
+            self.convert(part, self.json_scalar());
             // Otherwise the number 0 would equal any text.
             if text {
                 let ty = part.ty.clone();

@@ -338,6 +338,8 @@ impl Binder<'_, '_> {
 
     fn like(&mut self, sides: [&Ast; 2], escape: Option<&Ast>, not: bool) -> Result<Expr, Error> {
         let escape = match escape {
+            // No text has this character.
+            None if self.env.vars.mode().has(SqlMode::NO_BACKSLASH_ESCAPES) => Some(char::MAX),
             None => None,
             Some(tree) => {
                 let escape = self.expr(tree)?;

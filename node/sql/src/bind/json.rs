@@ -11,6 +11,10 @@ use crate::function::cast::Target;
 use plait_store::{Collation, Error, Form};
 
 impl Binder<'_, '_> {
+    pub(super) fn json_scalar(&self) -> Target {
+        Target::JsonScalar { keeps_digits: self.is_current() }
+    }
+
     /// Returns whether [`Binder::convert_json`] changes this operand.
     pub(super) fn converts_json(&self, operand: &Expr) -> bool {
         !self.always_compares_json && operand.ty.is_json()
@@ -22,7 +26,7 @@ impl Binder<'_, '_> {
             return self.json_to_text(operands);
         }
         for operand in operands.iter_mut().filter(|operand| self.converts_json(operand)) {
-            self.convert(operand, Target::JsonScalar);
+            self.convert(operand, self.json_scalar());
         }
         Ok(())
     }

@@ -197,7 +197,7 @@ pub fn target(data_type: &ast::DataType, charset: Option<Charset>) -> Result<Tar
         }
         T::Float(ast::ExactNumberInfo::None) => Target::Float,
         T::Double(ast::ExactNumberInfo::None) | T::Real | T::Float(_) | T::DoublePrecision => Target::Double,
-        T::JSON => Target::Json,
+        T::JSON => Target::Json { keeps_digits: false },
         other if other.to_string().eq_ignore_ascii_case("YEAR") => Target::Year,
         other => return unsupported(format!("CAST to {other}")),
     })

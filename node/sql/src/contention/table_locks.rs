@@ -5,16 +5,19 @@
 //! holder, and each transaction that had a conflicting lock there before (`plait_store::named`).
 //! Not here: taking and releasing the locks' rows (`session::named`).
 
+use crate::bind::tree::Table;
+use crate::bind::{Needs, refuse};
 use crate::parse::cursor::Cursor;
 use crate::parse::name::TableRef;
 use crate::parse::text::Tokens;
 use crate::session::action::{Action, Work};
-use crate::session::named::{Ask, Named, READ_LOCK, WAIT_MAX};
+use crate::session::env::Env;
+use crate::session::named::{Ask, Named, READ_LOCK, WAIT_MAX, locked_as};
 use crate::session::vars::{Vars, is_reserved};
 use crate::users::rights::Privilege;
 use plait_base::Slot;
 use plait_store::named::{Lock, table_on_node};
-use plait_store::{Error, LockMode, Store, Txn};
+use plait_store::{Error, LockMode, Store, Txn, names};
 use sqlparser::parser::Parser;
 use std::time::Duration;
 
@@ -92,6 +95,23 @@ fn aside(ask: Ask) -> Action {
 /// How long a statement waits for a locked table (`lock_wait_timeout`).
 pub(crate) fn patience(vars: &Vars) -> Duration {
     Duration::from_secs(vars.number("lock_wait_timeout")).min(WAIT_MAX)
+}
+
+/// Refuses a statement of a session that has locked tables, if it uses another table or writes one that is locked for reading.
+pub(crate) fn admit(needs: &Needs, written: &[&Table], env: &Env<'_>) -> Result<(), Error> {
+    let used = || needs.tables.iter().map(|(_, it)| it).filter(|it| !it.temporary && !it.info.is_view());
+    let mode = |table: &Table| env.vars.locks.mode_of(&locked_as(table.info.name(), env));
+    if let Some(table) = used().find(|table| mode(table).is_none()) {
+        let name = names::bare(table.info.name());
+        return refuse(1100, "HY000", format!("Table '{name}' was not locked with LOCK TABLES"));
+    }
+
+    let for_update = used().filter(|_| needs.for_update && needs.tables.len() == 1);
+    let mut written = written.iter().copied().filter(|it| !it.temporary).chain(for_update);
+    written.find(|table| mode(table) == Some(LockMode::TableRead)).map_or(Ok(()), |table| {
+        let name = names::bare(table.info.name());
+        refuse(1099, "HY000", format!("Table '{name}' was locked with a READ lock and can't be updated"))
+    })
 }
 
 /// A lock that another session holds on a table, and that conflicts with the current statement's use of it. With a

@@ -6,6 +6,7 @@ use crate::parse::name::TableRef;
 use crate::session::Context;
 use crate::session::memory::admit_growth;
 use crate::session::vars::Vars;
+use plait_store::fulltext::Parser;
 use plait_store::{Clock, Done, Error, ForeignKey, Op, Store, TableDef, TableInfo, Txn, op, rename};
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -51,7 +52,11 @@ impl Alter {
             Some(Op::Create(def) | Op::Alter(op::Alter { def, .. })) => Some(def),
             _ => None,
         };
+        let has_ngrams = def.is_some_and(|def| def.indexes.iter().any(|it| it.parser == Parser::Ngrams));
         match def.and_then(TableDef::beyond_first_rules) {
+            _ if has_ngrams && !store.acts_as_one_server() => {
+                Err(crate::ddl::not_agreed("WITH PARSER ngram"))
+            }
             Some(what) if !has_new_rules(store) => Err(crate::ddl::not_agreed(what)),
             _ => Ok(op),
         }

@@ -231,7 +231,7 @@ impl Draft {
             let (unique, comment) = (key.kind == KeyKind::Unique, key.comment.clone());
             return self.index(
                 key.name.as_deref(),
-                IndexDef { name: String::new(), parts, unique, comment, fulltext },
+                IndexDef { name: String::new(), parts, unique, comment, fulltext, parser: key.parser },
             );
         }
         self.primary(&parts)

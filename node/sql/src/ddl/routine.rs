@@ -181,7 +181,7 @@ pub fn create(it: &mut Planner<'_>, made: &CreateRoutine) -> Result<Option<Op>, 
             .map(|written| typed(written, outer, it.vars.defaults()))
             .transpose()?,
         body: made.body.clone(),
-        sql_mode: it.vars.mode(),
+        sql_mode: it.vars.mode().with_escapes(),
         connection_collation: it.vars.connection_collation(),
         database_collation: outer,
         definer: it.vars.definer(made.definer.as_ref()),
@@ -193,6 +193,11 @@ pub fn create(it: &mut Planner<'_>, made: &CreateRoutine) -> Result<Option<Op>, 
         modified: it.vars.now(it.ctx),
     };
     routine.set(&made.traits);
+    if routine.sql_mode != it.vars.mode()
+        && text::whole(&made.body, it.vars.text_modes())?.count("EXECUTE") > 0
+    {
+        return crate::bind::unsupported("a procedure with EXECUTE under NO_BACKSLASH_ESCAPES");
+    }
     it.may_store(routine.connection_collation)?;
     for column in routine.params.iter().map(|(_, column)| column).chain(&routine.returns) {
         it.may_store(column.collation)?;

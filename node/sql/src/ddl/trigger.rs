@@ -67,7 +67,7 @@ pub fn create(it: &mut Planner<'_>, made: &CreateTrigger) -> Result<Option<Op>, 
         event: made.event,
         body: made.body.clone(),
         definer: it.vars.definer(made.definer.as_ref()),
-        sql_mode: it.vars.mode().to_string(),
+        sql_mode: it.vars.mode().with_escapes().to_string(),
         // A node that knows only version 1 of the rules can't read them.
         collations: (it.store.agreed_versions(it.store.applied()).rules > 1).then_some(collations),
     };

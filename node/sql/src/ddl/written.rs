@@ -11,7 +11,7 @@ use crate::session::vars::Vars;
 use plait_store::value::geometry::SHAPES;
 use plait_store::{
     Check, Collation, Column, ColumnType, Event, Form, IndexDef, IndexPart, Store, TableDef, Trigger, Value,
-    foreign, names,
+    foreign, fulltext, names,
 };
 use std::fmt::Write as _;
 
@@ -273,7 +273,12 @@ fn key_line(def: &TableDef, index: &IndexDef) -> String {
         _ if is_spatial(def, index) => "SPATIAL ",
         _ => "",
     };
-    format!("{kind}KEY {} ({}){}", quoted(&index.name), key_parts(def, index), comment(&index.comment, " "))
+    let parser = match index.parser {
+        fulltext::Parser::Words => "",
+        fulltext::Parser::Ngrams => " /*!50100 WITH PARSER `ngram` */ ",
+    };
+    let (name, parts) = (quoted(&index.name), key_parts(def, index));
+    format!("{kind}KEY {name} ({parts}){parser}{}", comment(&index.comment, " "))
 }
 
 /// The statement that creates this table. `next_id` is the lowest id that the table may still assign.

@@ -9,7 +9,7 @@ use crate::bind::unsupported;
 use crate::execute::eval::{Evaluated, values};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
-use plait_store::fulltext::{collation, is_indexed, is_letter, piece, words};
+use plait_store::fulltext::{Parser, collation, is_letter};
 use plait_store::{Collation, Datum, Error, Locking, Scan, Value, Walk};
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -33,6 +33,7 @@ enum Sought {
 
 #[derive(Debug, Default)]
 struct Parsed {
+    parser: Parser,
     terms: Vec<Term>,
     /// Each word, and whether it is only the start of one.
     words: Vec<(String, bool)>,
@@ -40,9 +41,17 @@ struct Parsed {
 }
 
 impl Parsed {
-    fn of(sought: &Datum, boolean: bool) -> Result<Parsed, Error> {
-        let (text, mut parsed) = (sought.to_text().unwrap_or_default(), Parsed::default());
-        parsed.terms = parsed.terms(&mut &*text, boolean, 0)?;
+    fn of(sought: &Datum, search: &Search) -> Result<Parsed, Error> {
+        let parser = search.table.info.def.indexes[search.index].parser;
+        let (text, mut parsed) =
+            (sought.to_text().unwrap_or_default(), Parsed { parser, ..Parsed::default() });
+        parsed.terms = match (parser, search.boolean) {
+            (Parser::Ngrams, false) => {
+                let pairs = parser.words(&text).filter_map(|pair| parsed.word(pair, false));
+                pairs.map(|number| Term(' ', Sought::Word(number))).collect()
+            }
+            _ => parsed.terms(&mut &*text, search.boolean, 0)?,
+        };
         let got = parsed.words.len().max(parsed.phrases.iter().map(Vec::len).sum());
         if got > WORDS_MAX {
             return Err(Error::TooLarge {
@@ -55,9 +64,23 @@ impl Parsed {
     }
 
     fn word(&mut self, word: &str, start: bool) -> Option<usize> {
-        (start || is_indexed(word)).then(|| {
+        (start || self.parser.is_indexed(word)).then(|| {
             self.words.push((word.to_owned(), start));
             self.words.len() - 1
+        })
+    }
+
+    fn phrase(&mut self, text: &str) -> Option<Sought> {
+        let parser = self.parser;
+        // As in MySQL, a single letter stays in a phrase of pairs, although no row has it.
+        let parts = |word| parser.words(word).chain(parser.words(word).next().is_none().then_some(word));
+        let words = || Parser::Words.words(text).flat_map(parts);
+        let numbers: Vec<_> = words().filter_map(|word| self.word(word, false)).collect();
+        (!numbers.is_empty()).then(|| {
+            // As in InnoDB, a phrase begins at its first word that the key has.
+            self.phrases
+                .push(words().skip_while(|word| !parser.is_indexed(word)).map(str::to_owned).collect());
+            Sought::Phrase(self.phrases.len() - 1, numbers)
         })
     }
 
@@ -68,18 +91,12 @@ impl Parsed {
             let (word, after) = rest.split_at(length.max(first.len_utf8()));
             *rest = after;
             let sought = match first {
+                _ if length > first.len_utf8() && self.parser == Parser::Ngrams => self.phrase(word),
                 _ if length > 0 => self.word(word, boolean && rest.starts_with('*')).map(Sought::Word),
                 '"' if boolean || rest.contains('"') => {
                     let (phrase, after) = rest.split_once('"').unwrap_or((rest, ""));
                     *rest = after;
-                    let numbers: Vec<_> = words(phrase).filter_map(|word| self.word(word, false)).collect();
-                    (!numbers.is_empty()).then(|| {
-                        // As in InnoDB, a phrase begins at its first word that the key has.
-                        self.phrases.push(
-                            words(phrase).skip_while(|word| !is_indexed(word)).map(str::to_owned).collect(),
-                        );
-                        Sought::Phrase(self.phrases.len() - 1, numbers)
-                    })
+                    self.phrase(phrase)
                 }
                 '(' if boolean && depth == DEPTH_MAX => {
                     return unsupported("a search with parentheses this deep");
@@ -128,7 +145,7 @@ impl Parsed {
 
 /// The ranges of the key that contain all rows that can match.
 pub fn ranges(search: &Search, sought: &Datum, lock: bool) -> Result<Vec<Scan>, Error> {
-    let (parsed, mut needed) = (Parsed::of(sought, search.boolean)?, Vec::new());
+    let (parsed, mut needed) = (Parsed::of(sought, search)?, Vec::new());
     Parsed::needed(&parsed.terms, &mut needed);
     let own =
         (!needed.is_empty()).then(|| Scan::unindexed(Arc::clone(&search.table.info), search.index, lock));
@@ -163,15 +180,15 @@ struct Document {
 impl Document {
     /// Reads the next piece of a text. Returns the number of its words.
     fn read(&mut self, text: &str, parsed: &Parsed, collation: Collation) -> usize {
-        let (piece, next) = piece(text.as_bytes(), self.at);
+        let (piece, next) = parsed.parser.piece(text.as_bytes(), self.at);
         let before = std::mem::take(&mut self.before);
-        let all: Vec<&str> = before.iter().map(String::as_str).chain(words(piece)).collect();
+        let all: Vec<&str> = before.iter().map(String::as_str).chain(parsed.parser.words(piece)).collect();
         self.times.resize(parsed.words.len(), 0);
         for (times, (word, start)) in self.times.iter_mut().zip(&parsed.words) {
             let letters = if *start { word.chars().count() } else { usize::MAX };
             let is_it = |other: &&&str| {
                 let end = other.char_indices().nth(letters).map_or(other.len(), |(end, _)| end);
-                collation.compare(&other[..end], word).is_eq() && is_indexed(other)
+                collation.compare(&other[..end], word).is_eq() && parsed.parser.is_indexed(other)
             };
             *times += all[before.len()..].iter().filter(is_it).count();
         }
@@ -220,7 +237,7 @@ impl Cx<'_, '_> {
         let locking =
             if search.table.temporary { Locking::None } else { self.lock_without_clause(&search.table) };
         if self.memory.searches[at].is_none() {
-            let parsed = Parsed::of(&args[0], search.boolean)?;
+            let parsed = Parsed::of(&args[0], search)?;
             self.memory.searches[at] =
                 Some(Box::new(Searching { parsed, counts: Vec::new(), counting: None, document: None }));
         }

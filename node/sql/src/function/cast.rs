@@ -39,11 +39,16 @@ pub enum Target {
         unsigned: bool,
     },
     Year,
-    Json,
+    /// A text as a document. Without `keeps_digits`, its fractions become doubles.
+    Json {
+        keeps_digits: bool,
+    },
     /// A value of this type as JSON. A text becomes a string, and is not parsed.
     JsonValue(Yielded),
-    /// A JSON value as a number or a text.
-    JsonScalar,
+    /// A JSON value as a number or a text. Without `keeps_digits`, a fraction is first rounded to a double.
+    JsonScalar {
+        keeps_digits: bool,
+    },
     /// A decimal, shown with the given number of digits after the point.
     Scale(u8),
     /// A number as its column shows it: with `scale` digits after the point, and filled with zeros to `width`.
@@ -132,10 +137,10 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             Datum::text(format!("{text:0>0$}", width.into()))
         }
         Target::Year => year(datum, checks)?,
-        Target::Json => json::cast(datum, checks)?,
+        Target::Json { keeps_digits } => json::cast(datum, keeps_digits, checks)?,
         Target::JsonValue(Yielded { form: Form::Json, .. }) => datum.clone(),
         Target::JsonValue(of) => Datum::text(json::quoted(datum, of.kind, of.form)?),
-        Target::JsonScalar => json::scalar(datum, checks)?,
+        Target::JsonScalar { keeps_digits } => json::scalar(datum, keeps_digits, checks)?,
     })
 }
 

@@ -1,11 +1,13 @@
 //! JSON functions. A JSON value is a text whose type has the form `Json`, and each call parses it.
 //!
 //! Results are written with MySQL's spacing. The keys of an object keep their order, as in MariaDB.
-//! Not here: paths (`path`), and functions that change a document (`edit`).
+//! A number of such a value keeps its digits, because it may have been a DECIMAL. In a plain text, a fraction is a double.
+//! Not here: paths (`path`), documents (`tree`, `read`), and functions that change a document (`edit`).
 
 mod edit;
-mod member;
 mod path;
+mod read;
+mod tree;
 
 use super::{
     ANY, Checks, Cx, Evaluated, Function, INT, LONG, TEXT_BYTES_MAX, Yielded, Yields, chars, like, or_null,
@@ -14,7 +16,7 @@ use super::{
 use path::{Leg, Path};
 use plait_store::value::json::{DEPTH_MAX, measure, validate};
 use plait_store::{ColumnType, Datum, Decimal, Error, Form};
-use serde_json::{Map, Value as Json};
+use tree::{Json, Map, string};
 
 pub(super) static FUNCTIONS: &[Function] = &[
     row("JSON_VALID", 1, 1, Yields::Truth, |a, _| {
@@ -28,7 +30,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
     row("JSON_VALUE", 2, 2, LONG, value_at),
     row("JSON_QUERY", 2, 2, Yields::Json, |a, c| {
         let root = or_null!(document(a, 0, c)?);
-        result(or_null!(target(&root, a.get(1), c)?.filter(|found| found.is_array() || found.is_object())))
+        result(or_null!(
+            target(&root, a.get(1), c)?.filter(|found| matches!(found, Json::Array(_) | Json::Object(_)))
+        ))
     }),
     row("JSON_EXISTS", 2, 2, Yields::Truth, |a, c| {
         let root = or_null!(document(a, 0, c)?);
@@ -38,11 +42,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
         equal(&or_null!(document(a, 0, c)?), &or_null!(document(a, 1, c)?), &mut Steps(0, c))
             .map(Datum::truth)
     }),
-    row("JSON_QUOTE", 1, 1, LONG, |a, _| Ok(Datum::text(Json::from(or_null!(a[0].to_text())).to_string()))),
+    row("JSON_QUOTE", 1, 1, LONG, |a, _| Ok(Datum::text(string(&or_null!(a[0].to_text()))))),
     row("JSON_UNQUOTE", 1, 1, Yields::Part, unquote),
-    row("JSON_PRETTY", 1, 1, LONG, |a, c| Ok(Datum::text(format!("{:#}", or_null!(document(a, 0, c)?))))),
+    row("JSON_PRETTY", 1, 1, LONG, |a, c| Ok(Datum::text(or_null!(document(a, 0, c)?).pretty()))),
     row("JSON_ARRAY", 0, ANY, Yields::Json, |a, c| {
-        result(&(0..a.len()).map(|at| value(a, at, c)).collect::<Result<_, _>>()?)
+        result(&Json::Array((0..a.len()).map(|at| value(a, at, c)).collect::<Result<_, _>>()?))
     }),
     row("JSON_OBJECT", 0, ANY, Yields::Json, object),
     row("JSON_CONTAINS", 2, 3, Yields::Truth, contains),
@@ -97,10 +101,6 @@ fn too_deep() -> Error {
 }
 
 /// Parses argument `at` of the function `name`.
-fn parse(text: &str, at: usize, name: impl Fn() -> String, checks: &Checks) -> Result<Json, Error> {
-    parse_with(text, at, name, checks, |text| serde_json::from_str(text))
-}
-
 fn parse_with<T>(
     text: &str,
     at: usize,
@@ -124,13 +124,20 @@ fn parse_with<T>(
 
 /// Argument `at` as a document; `None` for NULL.
 fn document(args: &[Datum], at: usize, cx: &Cx) -> Result<Option<Json>, Error> {
-    args[at].to_text().map(|text| parse(&text, at, || cx.name(), cx)).transpose()
+    let read = |text: &str| read::whole(text, keeps_digits(at, cx));
+    args[at].to_text().map(|text| parse_with(&text, at, || cx.name(), cx, read)).transpose()
+}
+
+fn keeps_digits(at: usize, cx: &Cx) -> bool {
+    let typed = cx.call.args[at];
+    !cx.call.rounds_json && (typed.form == Form::Json || matches!(typed.kind, ColumnType::Decimal { .. }))
 }
 
 /// Argument `at` as a value: a text becomes a string, unless its type is JSON.
 fn value(args: &[Datum], at: usize, cx: &Cx) -> Result<Json, Error> {
     let typed = cx.call.args[at];
-    parse(&quoted(&args[at], typed.kind, typed.form)?, at, || cx.name(), cx)
+    let read = |text: &str| read::whole(text, keeps_digits(at, cx));
+    parse_with(&quoted(&args[at], typed.kind, typed.form)?, at, || cx.name(), cx, read)
 }
 
 /// The JSON text of an SQL value of the given type.
@@ -139,9 +146,9 @@ pub fn quoted(datum: &Datum, kind: ColumnType, form: Form) -> Result<String, Err
         Datum::Null => "null".into(),
         Datum::Int(n) if (Yielded { kind, form }) == Yielded::TRUTH => (*n != 0).to_string(),
         Datum::Text(text) if form == Form::Json => text.to_string(),
-        Datum::Text(text) => Json::from(&**text).to_string(),
+        Datum::Text(text) => string(text),
         Datum::Bytes(bytes) => match std::str::from_utf8(bytes) {
-            Ok(text) => Json::from(text).to_string(),
+            Ok(text) => string(text),
             Err(_) => {
                 let message = "Cannot create a JSON value from a string with CHARACTER SET 'binary'.";
                 return Err(refuse(3144, "22032", message));
@@ -157,67 +164,42 @@ fn children(json: &Json) -> impl Iterator<Item = &Json> {
 
 /// The elements of an array. Any other value counts as an array of itself.
 fn elements(json: &Json) -> &[Json] {
-    json.as_array().map_or(std::slice::from_ref(json), Vec::as_slice)
+    json.as_array().unwrap_or(std::slice::from_ref(json))
 }
 
 fn depth(json: &Json) -> usize {
     1 + children(json).map(depth).max().unwrap_or(0)
 }
 
-fn write(json: &Json, out: &mut String) {
-    let separate = |at: usize, out: &mut String| out.push_str(if at > 0 { ", " } else { "" });
-    match json {
-        Json::Array(items) => {
-            out.push('[');
-            for (at, item) in items.iter().enumerate() {
-                separate(at, out);
-                write(item, out);
-            }
-            out.push(']');
-        }
-        Json::Object(members) => {
-            out.push('{');
-            for (at, (key, member)) in members.iter().enumerate() {
-                separate(at, out);
-                *out += &format!("{}: ", Json::from(&**key));
-                write(member, out);
-            }
-            out.push('}');
-        }
-        Json::String(text) if text.bytes().all(|byte| byte >= b' ' && byte != b'"' && byte != b'\\') => {
-            out.reserve(text.len() + 2);
-            out.extend(["\"", text, "\""]);
-        }
-        scalar => *out += &scalar.to_string(),
-    }
-}
-
 fn result<'a>(json: &Json) -> Evaluated<'a> {
     if depth(json) > DEPTH_MAX + 1 {
         return Err(too_deep());
     }
-    let mut out = String::new();
-    write(json, &mut out);
-    Ok(Datum::text(out))
+    Ok(Datum::text(json.text()))
+}
+
+fn parse_cast(text: &str, keeps_digits: bool, checks: &Checks) -> Result<Json, Error> {
+    parse_with(text, 0, || "cast_as_json".into(), checks, |text| read::whole(text, keeps_digits))
 }
 
 /// `CAST(x AS JSON)`.
-pub(super) fn cast<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
-    result(&parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)?)
+pub(super) fn cast<'a>(datum: &Datum, keeps_digits: bool, checks: &Checks) -> Evaluated<'a> {
+    result(&parse_cast(&or_null!(datum.to_text()), keeps_digits, checks)?)
 }
 
 /// The SQL value that stands for a JSON value in arithmetic: a number (1 for `true`), the text of a string, or else the document with
 /// its keys in order.
-pub(super) fn scalar<'a>(datum: &Datum, checks: &Checks) -> Evaluated<'a> {
-    match parse(&or_null!(datum.to_text()), 0, || "cast_as_json".into(), checks)? {
+pub(super) fn scalar<'a>(datum: &Datum, keeps_digits: bool, checks: &Checks) -> Evaluated<'a> {
+    match parse_cast(&or_null!(datum.to_text()), keeps_digits, checks)? {
         Json::String(text) => Ok(Datum::text(text)),
         Json::Bool(yes) => Ok(Datum::Dec(Decimal::from(i64::from(yes)))),
         // Integers and fractions must have one type, or they would be sorted apart.
-        Json::Number(n) => {
-            Ok(Decimal::parse(&n.to_string()).map_or(Datum::Double(or_null!(n.as_f64())), Datum::Dec))
+        Json::Number(n, digits) => {
+            let digits = digits.map_or_else(|| n.to_string(), String::from);
+            Ok(Decimal::parse(&digits).map_or(Datum::Double(or_null!(n.as_f64())), Datum::Dec))
         }
         mut other => {
-            other.sort_all_objects();
+            other.sort_keys();
             result(&other)
         }
     }
@@ -227,9 +209,9 @@ fn type_name(json: &Json) -> &'static str {
     match json {
         Json::Null => "NULL",
         Json::Bool(_) => "BOOLEAN",
-        Json::Number(n) if n.is_i64() => "INTEGER",
-        Json::Number(n) if n.is_u64() => "UNSIGNED INTEGER",
-        Json::Number(_) => "DOUBLE",
+        Json::Number(n, _) if n.is_i64() => "INTEGER",
+        Json::Number(n, _) if n.is_u64() => "UNSIGNED INTEGER",
+        Json::Number(..) => "DOUBLE",
         Json::String(_) => "STRING",
         Json::Array(_) => "ARRAY",
         Json::Object(_) => "OBJECT",
@@ -251,10 +233,10 @@ fn length<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
 
 fn keys<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     let root = or_null!(document(args, 0, cx)?);
-    result(&or_null!(target(&root, args.get(1), cx)?.and_then(Json::as_object)).keys().cloned().collect())
+    let members = or_null!(target(&root, args.get(1), cx)?.and_then(Json::as_object));
+    result(&Json::Array(members.keys().cloned().map(Json::String).collect()))
 }
 
-/// One path without wildcards gives its value. Otherwise the values form an array.
 /// The path of a call with a document and one path, if that has only keys.
 fn sole_member(args: &[Datum]) -> Option<Path> {
     let [_, path] = args else { return None };
@@ -263,13 +245,13 @@ fn sole_member(args: &[Datum]) -> Option<Path> {
 
 fn member_at(document: &Datum, path: &Path, cx: &Cx) -> Result<Option<Json>, Error> {
     let Some(text) = document.to_text() else { return Ok(None) };
-    parse_with(&text, 0, || cx.name(), cx, |text| member::find(text, &path.0))
+    parse_with(&text, 0, || cx.name(), cx, |text| read::find(text, &path.0, keeps_digits(0, cx)))
 }
 
+/// One path without wildcards gives its value. Otherwise the values form an array.
 fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     if let Some(path) = sole_member(args) {
-        let mut out = String::new();
-        write(&or_null!(member_at(&args[0], &path, cx)?), &mut out);
+        let out = or_null!(member_at(&args[0], &path, cx)?).text();
         return if out.len() > TEXT_BYTES_MAX { cx.too_long() } else { Ok(Datum::text(out)) };
     }
 
@@ -280,7 +262,7 @@ fn extract<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         several |= path.is_wild();
         for found in path.find(&root, &mut steps)? {
             out.push_str(if out.is_empty() { "" } else { ", " });
-            write(found, &mut out);
+            found.write(&mut out);
             if out.len() > TEXT_BYTES_MAX {
                 return cx.too_long();
             }
@@ -297,7 +279,7 @@ fn value_at<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
     Ok(match or_null!(found) {
         Json::String(text) => Datum::text(text),
         Json::Null | Json::Array(_) | Json::Object(_) => Datum::Null,
-        scalar => Datum::text(scalar.to_string()),
+        scalar => Datum::text(scalar.text()),
     })
 }
 
@@ -333,7 +315,7 @@ fn any<T>(
 fn equal(a: &Json, b: &Json, steps: &mut Steps) -> Result<bool, Error> {
     steps.take(1)?;
     Ok(match (a, b) {
-        (Json::Number(a), Json::Number(b)) if a.is_f64() || b.is_f64() => a.as_f64() == b.as_f64(),
+        (Json::Number(a, _), Json::Number(b, _)) if a.is_f64() || b.is_f64() => a.as_f64() == b.as_f64(),
         (Json::Array(a), Json::Array(b)) => {
             a.len() == b.len() && !any(a.iter().zip(b), |(a, b)| Ok(!equal(a, b, steps)?))?
         }
@@ -418,7 +400,7 @@ fn search<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         steps.take(text.len() * pattern.len() / 64)?;
         if (all || found.is_empty()) && like::like(text, &pattern, escape, cx.collation.get(), cx)? {
             cx.made(place.len())?;
-            found.push(Json::from(place));
+            found.push(Json::String(place.to_owned()));
         }
         Ok(())
     })?;

@@ -84,8 +84,8 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
         Target::Digits(kind) if kind.fraction() > 0 => decimal(14, kind.fraction()),
         Target::Digits(_) => BIGINT,
         Target::Year => return Yielded { kind: ColumnType::UInt { bits: 16 }, form: Form::Year },
-        Target::Json | Target::JsonValue(_) => return Yielded::JSON,
-        Target::JsonScalar => Yielded::JSON.kind,
+        Target::Json { .. } | Target::JsonValue(_) => return Yielded::JSON,
+        Target::JsonScalar { .. } => Yielded::JSON.kind,
     })
 }
 

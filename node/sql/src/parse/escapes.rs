@@ -1,6 +1,6 @@
 //! Corrects the escapes that the parser reads in another way than MySQL.
 
-use plait_base::lexer::{Kind, Lexer};
+use plait_base::lexer::{Backslash, Kind, Lexer};
 use std::borrow::Cow;
 
 /// Removes the backslash from `\a` and `\f` in string literals. MySQL reads these escapes as plain letters,
@@ -29,4 +29,17 @@ pub fn without_c_escapes(sql: &str) -> Cow<'_, str> {
         copied = token.end;
     }
     (result + &sql[copied..]).into()
+}
+
+/// Escapes each backslash in the literals of a text that was written under `NO_BACKSLASH_ESCAPES`.
+pub fn with_doubled_backslashes(sql: &str) -> String {
+    let (mut result, mut copied) = (String::with_capacity(sql.len()), 0);
+    for token in Lexer::new(sql).with(Backslash::Ordinary) {
+        if matches!(token.kind, Kind::Text { .. } | Kind::DoubleQuoted | Kind::Unclosed) {
+            result.push_str(&sql[copied..token.start]);
+            result.push_str(&sql[token.start..token.end].replace('\\', "\\\\"));
+            copied = token.end;
+        }
+    }
+    result + &sql[copied..]
 }

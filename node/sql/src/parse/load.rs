@@ -14,7 +14,7 @@ use crate::parse::set::user_variable;
 use crate::parse::syntax::{Insert, Rows, Syntax, What};
 use crate::parse::text::Tokens;
 use crate::session::collations::charset_named;
-use plait_base::lexer::{Kind, Lexer};
+use plait_base::lexer::{Backslash, Kind, Lexer};
 use plait_store::{Charset, Error};
 use sqlparser::parser::Parser;
 use sqlparser::tokenizer::Token;
@@ -47,7 +47,11 @@ enum Part {
 }
 
 /// Reads the statement. `charset` is that of a file for which it names none.
-pub fn parse(tokens: &mut Tokens, mut charset: Charset) -> Result<(Load, WantedFile), Error> {
+pub fn parse(
+    tokens: &mut Tokens,
+    mut charset: Charset,
+    backslash: Backslash,
+) -> Result<(Load, WantedFile), Error> {
     let p = &mut tokens.parser()?;
     p.want("LOAD DATA")?;
     p.eat_one(&["LOW_PRIORITY", "CONCURRENT"]);
@@ -64,12 +68,17 @@ pub fn parse(tokens: &mut Tokens, mut charset: Charset) -> Result<(Load, WantedF
     if p.eat_one(&["CHARACTER SET", "CHARSET"]).is_some() {
         charset = charset_named(&p.name_or_text()?)?;
     }
-    let file = format(p, name, charset.bytes_max() > 1)?;
+    let file = format(p, name, charset.bytes_max() > 1, backslash)?;
     let (columns, values) = targets(p)?.unzip();
     p.end().map(|()| (Load { table, replace, columns, mapping: Mapping { charset, values } }, file))
 }
 
-fn format(p: &mut Parser<'_>, name: String, unicode: bool) -> Result<WantedFile, Error> {
+fn format(
+    p: &mut Parser<'_>,
+    name: String,
+    unicode: bool,
+    backslash: Backslash,
+) -> Result<WantedFile, Error> {
     let (field_end, line_end, line_start) = ("\t".into(), "\n".into(), Vec::new());
     let mut it = WantedFile {
         name,
@@ -77,7 +86,7 @@ fn format(p: &mut Parser<'_>, name: String, unicode: bool) -> Result<WantedFile,
         line_end,
         line_start,
         quote: None,
-        escape: Some(b'\\'),
+        escape: (backslash == Backslash::Escape).then_some(b'\\'),
         skipped: 0,
         unicode,
     };

@@ -9,7 +9,7 @@ use crate::parse::rows::filling;
 use crate::parse::text::{Source, Tokens};
 use crate::parse::types::Declared;
 use crate::statement::compiled::Parsed;
-use plait_store::{Error, Referential};
+use plait_store::{Error, Referential, fulltext};
 use sqlparser::parser::Parser;
 use std::sync::Arc;
 
@@ -51,6 +51,7 @@ pub struct Key {
     pub name: Option<String>,
     pub if_not_exists: bool,
     pub parts: Vec<KeyPart>,
+    pub parser: fulltext::Parser,
     pub comment: String,
 }
 
@@ -258,7 +259,14 @@ pub fn key_head(p: &mut Parser<'_>, kind: KeyKind) -> Result<Key, Error> {
     let if_not_exists = p.eat("IF NOT EXISTS");
     let name = if p.at_name() && !p.at("USING") && !p.at("ON") { Some(p.name()?) } else { None };
     algorithm(p);
-    Ok(Key { kind, name, if_not_exists, parts: Vec::new(), comment: String::new() })
+    Ok(Key {
+        kind,
+        name,
+        if_not_exists,
+        parts: Vec::new(),
+        parser: fulltext::Parser::Words,
+        comment: String::new(),
+    })
 }
 
 /// Takes the algorithm of a key. As in InnoDB, every key is a tree.
@@ -275,7 +283,13 @@ pub fn key_tail(p: &mut Parser<'_>, key: &mut Key) -> Result<(), Error> {
         } else if p.eat("KEY_BLOCK_SIZE") {
             p.eat_sign('=');
             p.number()?;
-        } else if let Some(what) = p.eat_one(&["WITH PARSER", "INVISIBLE", "IGNORED"]) {
+        } else if key.kind == KeyKind::Fulltext && p.eat("WITH PARSER") {
+            let name = p.name()?;
+            if !name.eq_ignore_ascii_case("ngram") {
+                return Err(refuse(1128, "HY000", format!("Function '{name}' is not defined")));
+            }
+            key.parser = fulltext::Parser::Ngrams;
+        } else if let Some(what) = p.eat_one(&["INVISIBLE", "IGNORED"]) {
             return unsupported(format!("the key option {what}"));
         } else if !algorithm(p) && p.eat_one(&["VISIBLE", "NOT IGNORED"]).is_none() {
             return Ok(());

@@ -352,11 +352,6 @@ impl Interpreter {
         self.top().exchange(vars);
     }
 
-    /// Returns whether a handler might take an error of the next statement.
-    pub(super) fn may_handle(&self) -> bool {
-        self.stack.iter().any(|activation| !activation.program.handlers.is_empty())
-    }
-
     /// Runs up to the next statement. Every loop has one, so this ends soon.
     pub fn next(&mut self, vars: &mut Vars) -> Result<Next, Error> {
         loop {

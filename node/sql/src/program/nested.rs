@@ -1,14 +1,14 @@
 //! Runs a trigger or a function inside the statement that has invoked it.
 //!
 //! Its statements use that statement's transaction and snapshot. An error that no handler takes fails that statement, which
-//! undoes all of it.
+//! undoes all of it. After an error that a handler takes, the rows that were written before it stay, as in InnoDB.
 
 use crate::bind::{refuse, unsupported};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
 use crate::function::Checks;
 use crate::program::{Activation, Interpreter, Next, Program};
-use crate::session::env::{Env, Place};
+use crate::session::env::Env;
 use crate::session::state::Warnings;
 use crate::statement::compiled::Parsed;
 use crate::statement::run::{Ended, Run};
@@ -19,10 +19,9 @@ use std::sync::Arc;
 pub struct Nested {
     interpreter: Interpreter,
     program: Arc<Program>,
-    /// The current statement, its run once it has begun, and the place before its writes if a handler may need that.
+    /// The current statement, and its run once it has begun.
     statement: Option<Arc<Parsed>>,
     run: Option<Run>,
-    before: Option<Place>,
     /// The session's `LAST_INSERT_ID()`, `FOUND_ROWS()` and warnings, which a trigger or function changes only for itself.
     /// After its end, the warnings are its own.
     last_insert_id: i64,
@@ -39,7 +38,6 @@ impl Nested {
             program: Arc::clone(program),
             statement: None,
             run: None,
-            before: None,
             last_insert_id: state.last_insert_id,
             found_rows: state.found_rows,
             warnings: state.warnings.clone(),
@@ -114,7 +112,6 @@ impl Nested {
                 if self.interpreter.top().is_at_return() {
                     env.vars.state.warnings.clear();
                 }
-                self.before = self.interpreter.may_handle().then(|| env.place());
             }
             self.interpreter.exchange(env.vars);
             let ran = self.statement(env);
@@ -125,12 +122,7 @@ impl Nested {
                 Err(Stop::Fail(error)) if error.retry() && !zoo::on(Bug::HandlerTakesConflict) => {
                     return Err(Stop::Fail(error));
                 }
-                Err(Stop::Fail(error)) => {
-                    self.interpreter.failed(*error, env.vars)?;
-                    if let Some(before) = self.before.filter(|_| !zoo::on(Bug::HandledStatementStays)) {
-                        env.back_to(before);
-                    }
-                }
+                Err(Stop::Fail(error)) => self.interpreter.failed(*error, env.vars)?,
                 Ok(()) => self.interpreter.succeeded(env.vars),
             }
             (self.statement, self.run) = (None, None);

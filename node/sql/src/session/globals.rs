@@ -6,6 +6,7 @@ use crate::session::system::unknown;
 use crate::session::vars::Vars;
 use crate::users::rights::Privilege;
 use plait_base::Slot;
+use plait_base::lexer::Backslash;
 use plait_store::{Datum, Error};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -72,6 +73,7 @@ impl Globals {
         let entry = known(name).ok_or_else(|| unknown(name))?;
         let mut vars = Vars::new(Slot::ALL[0]);
         vars.assign(name, Some(&Datum::text(text.to_owned())))?;
+        vars.may_be_global()?;
 
         self.put(entry.0, Some(vars.value(entry)));
         Ok(())
@@ -105,6 +107,16 @@ impl Globals {
 }
 
 impl Vars {
+    /// Plait's own clients escape with backslashes, and must not begin in a mode without them.
+    fn may_be_global(&self) -> Result<(), Error> {
+        match self.mode().backslash() {
+            Backslash::Escape => Ok(()),
+            Backslash::Ordinary => {
+                Err(Error::Unsupported { what: "NO_BACKSLASH_ESCAPES for all sessions".into() })
+            }
+        }
+    }
+
     /// `SET GLOBAL name = value`; `None` restores the configured value. Most variables can only get the value that they have.
     pub fn assign_global(&mut self, name: &str, value: Option<&Datum>) -> Result<(), Error> {
         self.may_everywhere(Privilege::SUPER)?;
@@ -138,6 +150,7 @@ impl Vars {
 
         let (before, mut after) = (self.fresh(), self.fresh());
         after.assign(name, value)?;
+        after.may_be_global()?;
         let is_changed = before.value(entry) != after.value(entry);
 
         let name = if *name == "tx_isolation" { "transaction_isolation" } else { name };

@@ -1,6 +1,8 @@
 //! `sql_mode`: the flags that choose between MySQL's ways to read and check a statement.
 
 use crate::ddl::refuse;
+use crate::parse::escapes::with_doubled_backslashes;
+use plait_base::lexer::Backslash;
 use plait_store::Error;
 use plait_store::convert::Mode;
 use std::fmt;
@@ -29,6 +31,7 @@ modes!(
     NO_DIR_IN_CREATE = 6,
     ANSI = 7,
     NO_AUTO_VALUE_ON_ZERO = 8,
+    NO_BACKSLASH_ESCAPES = 19,
     STRICT_TRANS_TABLES = 9,
     STRICT_ALL_TABLES = 10,
     NO_ZERO_IN_DATE = 11,
@@ -43,7 +46,6 @@ modes!(
 
 /// Modes of MySQL or MariaDB that Plait does not have.
 const MISSING: &[&str] = &[
-    "NO_BACKSLASH_ESCAPES",
     "HIGH_NOT_PRECEDENCE",
     "PAD_CHAR_TO_FULL_LENGTH",
     "TIME_TRUNCATE_FRACTIONAL",
@@ -83,7 +85,21 @@ impl SqlMode {
     /// The mode in which a reader with this one binds a view. The view's text says what its author's mode has allowed.
     pub fn of_views(self) -> SqlMode {
         let checked = SqlMode::ONLY_FULL_GROUP_BY.with(SqlMode::NO_ZERO_DATE).with(SqlMode::NO_ZERO_IN_DATE);
-        SqlMode(self.0 & !checked.with(SqlMode::NO_UNSIGNED_SUBTRACTION).0)
+        SqlMode(self.with_escapes().0 & !checked.with(SqlMode::NO_UNSIGNED_SUBTRACTION).0)
+    }
+
+    pub fn backslash(self) -> Backslash {
+        Backslash::ordinary_if(self.has(SqlMode::NO_BACKSLASH_ESCAPES))
+    }
+
+    /// A client's text as it is written without `NO_BACKSLASH_ESCAPES`. All other code knows only that spelling.
+    pub fn escaped(self, sql: String) -> String {
+        if self.backslash() == Backslash::Escape { sql } else { with_doubled_backslashes(&sql) }
+    }
+
+    /// The mode that goes with a stored text, which is [`escaped`](SqlMode::escaped).
+    pub fn with_escapes(self) -> SqlMode {
+        SqlMode(self.0 & !SqlMode::NO_BACKSLASH_ESCAPES.0)
     }
 
     /// Returns whether one of these modes is set.

@@ -124,6 +124,14 @@ impl Held {
         !self.has(READ_LOCK) && self.beginning_with(OF_TABLE).next().is_some()
     }
 
+    /// How the session has locked a table.
+    pub fn mode_of(&self, table: &str) -> Option<LockMode> {
+        if self.has(&lock_of_table(table)) {
+            return Some(LockMode::TableWrite);
+        }
+        self.beginning_with(&readers_of(table)).next().map(|_| LockMode::TableRead)
+    }
+
     /// The names with this beginning, in their order.
     fn beginning_with(&self, start: &str) -> impl Iterator<Item = &String> {
         let from = self.locks.range::<str, _>((Bound::Included(start), Bound::Unbounded));
@@ -532,18 +540,14 @@ fn give_back(env: &mut Env<'_>, info: &Arc<TableInfo>, names: Vec<String>) -> Re
     Ok(Found::Gave(names))
 }
 
-/// Each table with the name under which it is locked. By Galera's rules, that lock holds only on this node.
+/// The name under which a table is locked. By Galera's rules, that lock holds only on this node.
+pub(crate) fn locked_as(table: &str, env: &Env<'_>) -> String {
+    if env.ctx.galera { table_on_node(table, env.local.slot()) } else { table.to_owned() }
+}
+
 fn names_to_lock(
     tables: impl IntoIterator<Item = (Arc<TableInfo>, LockMode)>,
     env: &Env<'_>,
 ) -> Vec<(plait_store::TableId, String, LockMode)> {
-    let locked_as = |(table, mode): (Arc<TableInfo>, LockMode)| {
-        let name = if env.ctx.galera {
-            table_on_node(table.name(), env.local.slot())
-        } else {
-            table.name().to_owned()
-        };
-        (table.id, name, mode)
-    };
-    tables.into_iter().map(locked_as).collect()
+    tables.into_iter().map(|(table, mode)| (table.id, locked_as(table.name(), env), mode)).collect()
 }

@@ -412,7 +412,15 @@ impl Vars {
                     text.parse::<f64>().ok().filter(|it| it.is_finite()).ok_or_else(|| wrong_type(name))?;
                 system.patience.slow_us = (seconds.clamp(0.0, 31_536_000.0) * 1e6).round() as u64;
             }
-            "sql_mode" => system.mode = SqlMode::parse(&text)?,
+            "sql_mode" => {
+                let mode = SqlMode::parse(&text)?;
+                // Those statements have been read in the old mode.
+                if self.has_more_statements && mode.backslash() != system.mode.backslash() {
+                    let what = "statements after a change of NO_BACKSLASH_ESCAPES in one request".to_owned();
+                    return Err(Error::Unsupported { what });
+                }
+                system.mode = mode;
+            }
             "optimizer_switch" => system.planner = planner(&text, system.planner)?,
             "foreign_key_checks" => system.foreign_checks = on,
             "innodb_snapshot_isolation" => system.snapshot_isolation = Some(on),

@@ -43,6 +43,8 @@ pub struct Vars {
     pub state: SessionState,
     /// True if the client had a transaction open when the current statement began.
     pub(super) in_transaction: bool,
+    /// True if another statement follows the current one in its request.
+    pub(crate) has_more_statements: bool,
     /// True if the current action has found a table by its name.
     pub(super) has_used_table: bool,
     pub client: Client,
@@ -99,6 +101,7 @@ impl Vars {
             has_dense_ids: false,
             state: SessionState::new(&Client::default()),
             in_transaction: false,
+            has_more_statements: false,
             has_used_table: false,
             client: Client::default(),
             home: DATABASE.into(),

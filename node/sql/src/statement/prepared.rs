@@ -248,7 +248,7 @@ fn wrong() -> Error {
 
 /// The statement in the text or the variable at this position, and its text.
 fn one_statement(it: &Planning<'_>, at: usize) -> Result<(Tokens, String), Error> {
-    let text = value_at(it, at)?.to_text().unwrap_or_default().into_owned();
+    let text = it.vars.mode().escaped(value_at(it, at)?.to_text().unwrap_or_default().into_owned());
     let mut statements = text::statements(&text, it.vars.text_modes())?;
     Ok((statements.pop().filter(|_| statements.is_empty()).ok_or_else(wrong)?, text))
 }

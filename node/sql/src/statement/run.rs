@@ -2,6 +2,7 @@
 
 use crate::bind::refuse;
 use crate::bind::write::Effect;
+use crate::contention::table_locks;
 use crate::execute::locking::Kind;
 use crate::execute::{Cx, Memory, Stop, open};
 use crate::function::Checks;
@@ -81,6 +82,9 @@ impl Run {
             if compiled.needs.programs {
                 memory.writing.push((table.info.id, table.temporary));
             }
+        }
+        if env.vars.locks.has_tables() && env.vars.locals.caller.is_none() {
+            table_locks::admit(&compiled.needs, &targets, env)?;
         }
         if env.vars.safe_updates()
             && matches!(compiled.effect, Effect::Change(_))

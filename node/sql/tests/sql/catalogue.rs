@@ -92,7 +92,11 @@ fn key_agrees(node: &Node, txn: &mut Txn) {
         let fits = |own: &str| {
             if prefix { weights(own).starts_with(&weights(word)) } else { weights(own) == weights(word) }
         };
-        let has = |text: &str| fulltext::words(text).any(|own| fulltext::is_indexed(own) && fits(own));
+        let has = |text: &str| {
+            fulltext::Parser::Words
+                .words(text)
+                .any(|own| fulltext::Parser::Words.is_indexed(own) && fits(own))
+        };
         let by_key = ids(node, txn, Scan::words(info.clone(), 0, word, prefix, false), |_| true);
         assert_eq!(by_key, ids(node, txn, Scan::new(info.clone(), Vec::new(), None, false), has), "{word}");
     }

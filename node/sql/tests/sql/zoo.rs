@@ -28,7 +28,6 @@ fn must_fail(bug: Bug) -> Option<&'static str> {
         | Bug::ImportForgetsDeletes
         | Bug::DefinitionNotAwaited
         | Bug::HandlerTakesConflict
-        | Bug::HandledStatementStays
         | Bug::AttemptKeepsRowCount => return None,
         Bug::IdsInterleaved | Bug::TriggerSkipped | Bug::CollationNotCertified => return None,
         Bug::TableLockNotCertified | Bug::RowGrantedEarly | Bug::DeadlockUnseen => return None,

@@ -5,6 +5,7 @@
 
 use super::{Clock, Event, Generated, TableDef, Trigger};
 use crate::collation::Collation;
+use crate::fulltext::Parser;
 use crate::value::Zone;
 use crate::value::convert::Mode;
 use plait_base::Wall;
@@ -30,6 +31,8 @@ const CLOCK: u8 = 14;
 const REBUILDS: u8 = 15;
 // The following is written only once a cluster has agreed on version 4.
 const NUMBERS_ZEROS: u8 = 16;
+// The following is written only once a cluster has agreed on version 7.
+const NGRAMS: u8 = 17;
 
 /// Maximum distance of a statement's time from 1970, in microseconds. Sums with such a time do not overflow.
 const NOW_MAX: u64 = 1 << 60;
@@ -68,8 +71,11 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
             w.u8(TRIGGER_COLLATIONS).varint(at).u16(literals.id()).u16(variables.id());
         }
     }
-    for (at, _) in (0..).zip(&def.indexes).filter(|(_, index)| index.fulltext) {
+    for (at, index) in (0..).zip(&def.indexes).filter(|(_, index)| index.fulltext) {
         w.u8(FULLTEXT).varint(at);
+        if index.parser == Parser::Ngrams {
+            w.u8(NGRAMS).varint(at);
+        }
     }
     for (at, column) in (0..).zip(&def.columns) {
         if column.collation != Collation::default() {
@@ -118,6 +124,7 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
             NUMBERS_ZEROS => def.numbers_zeros = true,
             REBUILDS => def.rebuilds = true,
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
+            NGRAMS => one(r, &mut def.indexes)?.parser = Parser::Ngrams,
             COLLATION => {
                 let column = one(r, &mut def.columns)?;
                 column.collation = collation(r)?;

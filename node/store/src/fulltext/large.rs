@@ -4,7 +4,7 @@
 //! that has them is dropped. A transaction has one entry for such a row of its own, which every search reads.
 //! Invariant: a version that somebody can see has all its entries.
 
-use super::{collation, is_indexed, piece, terms, words};
+use super::{collation, terms};
 use crate::definition::IndexDef;
 use crate::index::{self, Index};
 use crate::key::{self, Key};
@@ -83,9 +83,9 @@ impl Reading {
             if *budget == 0 {
                 return false;
             }
-            let (piece, next) = piece(text, self.at);
+            let (piece, next) = def.parser.piece(text, self.at);
             *budget -= 1;
-            for word in words(piece).filter(|word| is_indexed(word)) {
+            for word in def.parser.words(piece).filter(|word| def.parser.is_indexed(word)) {
                 *budget = budget.saturating_sub(1);
                 term.clear();
                 collation.push_key(&mut term, word);

@@ -182,10 +182,20 @@ impl Txn {
 
     /// Records the id of a row that is written, so that generated ids stay above it.
     fn note_id(&mut self, info: &Arc<TableInfo>, values: &[Value]) {
-        if let Some(Value::Int(id)) = info.def.auto_increment.map(|at| &values[at]) {
-            let part = self.part(info);
-            part.highest_id = part.highest_id.max(*id);
+        match info.def.auto_increment.map(|at| &values[at]) {
+            Some(Value::Int(id)) => {
+                let part = self.part(info);
+                part.highest_id = part.highest_id.max(*id);
+            }
+            Some(Value::UInt(_)) => self.part(info).has_huge_id = true,
+            _ => {}
         }
+    }
+
+    /// Returns whether the table has had an id of 2^63 or more. Generated ids are below that.
+    pub fn has_huge_id(&self, store: &Store, table: crate::TableId) -> bool {
+        self.tables.get(&table).is_some_and(|part| part.has_huge_id)
+            || store.tables.get(&table).is_some_and(|table| table.known.has_huge)
     }
 
     pub(crate) fn highest_id(&self, table: crate::TableId) -> i64 {

@@ -49,6 +49,7 @@ pub mod status {
     pub const IN_TRANS: u16 = 1;
     pub const AUTOCOMMIT: u16 = 1 << 1;
     pub const MORE_RESULTS: u16 = 1 << 3;
+    pub const NO_BACKSLASH_ESCAPES: u16 = 1 << 9;
     pub const PS_OUT_PARAMS: u16 = 1 << 12;
     pub const SESSION_STATE_CHANGED: u16 = 1 << 14;
 }

@@ -65,6 +65,7 @@ use auth::SALT_BYTES;
 use flag::{cap, com, status};
 use login::{Asked, Greeting};
 use packet::{Packet, Packets};
+use plait_base::lexer::Backslash;
 use prepared::{Refusal, Statements};
 use read::Fields;
 use std::collections::VecDeque;
@@ -303,9 +304,10 @@ impl Connection {
     }
 
     /// Sets the session status for all following OK and EOF packets.
-    pub fn set_status(&mut self, in_transaction: bool, autocommit: bool) {
+    pub fn set_status(&mut self, in_transaction: bool, autocommit: bool, backslash: Backslash) {
         self.status = if in_transaction { status::IN_TRANS } else { 0 };
         self.status |= if autocommit { status::AUTOCOMMIT } else { 0 };
+        self.status |= if backslash == Backslash::Ordinary { status::NO_BACKSLASH_ESCAPES } else { 0 };
     }
 
     /// Returns the client's next complete request, once the previous request has been answered. Always send the
@@ -431,9 +433,10 @@ impl Connection {
     }
 
     fn statement_text(&self, body: Vec<u8>) -> Result<String, usize> {
+        let backslash = Backslash::ordinary_if(self.status & status::NO_BACKSLASH_ESCAPES != 0);
         match self.decode {
-            Some(decode) if !body.is_ascii() => Ok(literal::decoded(&body, decode)),
-            _ => literal::text(body),
+            Some(decode) if !body.is_ascii() => Ok(literal::decoded(&body, decode, backslash)),
+            _ => literal::text(body, backslash),
         }
     }
 

@@ -8,7 +8,7 @@
 mod command;
 
 use command::{Action, Command};
-use plait_base::lexer::{Kind, Lexer, Token};
+use plait_base::lexer::{Backslash, Kind, Lexer, Token};
 
 /// Maximum size of one statement, and so of one line.
 pub const STATEMENT_BYTES_MAX: usize = 64 << 20;
@@ -84,6 +84,8 @@ pub enum Error {
 
 #[derive(Debug)]
 pub struct Splitter {
+    /// It follows the session's mode, so whoever runs the statements sets it after each.
+    pub backslash: Backslash,
     delimiter: Vec<u8>,
     line: u64,
     /// The statement so far. It is empty until a token that is not a comment.
@@ -101,6 +103,7 @@ pub struct Splitter {
 impl Default for Splitter {
     fn default() -> Splitter {
         Splitter {
+            backslash: Backslash::Escape,
             delimiter: b";".to_vec(),
             line: 0,
             statement: Statement { line: 1, bytes: Vec::new() },
@@ -135,7 +138,8 @@ impl Splitter {
         if self.depth == SOURCE_DEPTH_MAX {
             return Err(Error::TooDeep { line: self.line });
         }
-        Ok(Splitter { delimiter: self.delimiter.clone(), depth: self.depth + 1, ..Splitter::default() })
+        let (backslash, delimiter) = (self.backslash, self.delimiter.clone());
+        Ok(Splitter { backslash, delimiter, depth: self.depth + 1, ..Splitter::default() })
     }
 
     /// The delimiter that a file has chosen also holds after it.
@@ -183,7 +187,7 @@ impl Splitter {
 
     /// Takes the token at or after `at`, and returns the offset after it.
     fn token(&mut self, line: &[u8], at: usize, ended: &mut Vec<Item>) -> Result<usize, Error> {
-        let (mut lexer, open) = (Lexer::resume(line, at), self.open.take());
+        let (mut lexer, open) = (Lexer::resume(line, at).with(self.backslash), self.open.take());
         let Some(Token { kind, start, mut end }) =
             open.map(|first| lexer.go_on(first)).or_else(|| lexer.next())
         else {

@@ -3,6 +3,7 @@
 use super::flag::{cap, com, status};
 use super::packet::PART_BYTES_MAX;
 use super::*;
+use plait_base::lexer::Backslash;
 use proptest::prelude::*;
 
 const SALT: [u8; 20] = *b"01234567890123456789";
@@ -286,7 +287,7 @@ fn select(conn: &mut Connection) -> Vec<(u8, Vec<u8>)> {
 #[test]
 fn rows_end_with_eof_or_with_an_ok_in_its_place() {
     let mut conn = ready(0);
-    conn.set_status(true, false);
+    conn.set_status(true, false, Backslash::Escape);
     let list = select(&mut conn);
     assert_eq!(list.len(), 8);
     assert!(list.iter().zip(1..).all(|((seq, _), want)| *seq == want));

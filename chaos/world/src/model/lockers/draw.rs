@@ -97,8 +97,14 @@ impl Generator {
             steps.extend(new_foreign_key(txn));
         } else if draws.chance(self.tables_per_mille) {
             let (tables, mode) = *draws.pick(&TABLE_LOCKS);
-            let own = if mode == LockMode::TableWrite { self.action(draws) } else { Action::Read(None) };
-            steps.extend([Step::LockTable(tables, mode), Step::Alone(own), Step::UnlockTables]);
+            // The holder may use no other table.
+            let own = match (mode == LockMode::TableWrite).then(|| self.action(draws)) {
+                None | Some(Action::Copy(_) | Action::Child(..) | Action::Receipt | Action::Read(_)) => {
+                    Step::Other("SELECT COUNT(*) FROM shop.item".to_owned())
+                }
+                Some(action) => Step::Alone(action),
+            };
+            steps.extend([Step::LockTable(tables, mode), own, Step::UnlockTables]);
         } else if draws.chance(self.visits_per_mille) {
             steps.extend(visit(VISITORS + 2 * txn, kind(draws)).map(Step::Alone));
         } else if self.has_children && draws.chance(20) {

@@ -1,15 +1,17 @@
 //! The state of a session as its client knows it, and what each command does to it.
 
-use super::command::Command;
+use super::command::{Command, Via};
 use super::constraint::Constraint;
 use super::locks::Lock;
-use super::rows::{Answer, Rows, Statement};
+use super::rows::{Answer, Rows, Statement, TEMPORARY, Verb};
 use super::transaction::{Mode, Savepoint, Transaction};
 use plait_sql::Isolation;
 
 const UNKNOWN_STATEMENT: u16 = 1243;
 const READ_ONLY: u16 = 1792;
 const IN_TRANSACTION: u16 = 1568;
+const LOCKED_FOR_READING: u16 = 1099;
+const NOT_LOCKED: u16 = 1100;
 const NO_SAVEPOINT: u16 = 1305;
 
 #[derive(Debug)]
@@ -115,6 +117,9 @@ impl SessionState {
             {
                 Some(READ_ONLY)
             }
+            Command::Run(statement, via) if self.has_locked_tables() && *via != Via::Step => {
+                self.refusal_by_own_locks(statement)
+            }
             Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
             Command::NextIsolation(_) if self.open.is_some() => Some(IN_TRANSACTION),
             Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),
@@ -123,6 +128,20 @@ impl SessionState {
             }
             _ => None,
         }
+    }
+
+    /// A session that has locked tables may use only those, and only as it has locked them.
+    fn refusal_by_own_locks(&self, statement: &Statement) -> Option<u16> {
+        let is_read_locked = |table| table == 0 && self.locks.contains(&Lock::Reader);
+        let is_usable =
+            |table| table == TEMPORARY || is_read_locked(table) || self.locks.contains(&Lock::Table(table));
+
+        let source = matches!(statement.verb, Verb::Copy(_)).then(|| statement.other_table());
+        if !is_usable(statement.table) || !source.is_none_or(is_usable) {
+            return Some(NOT_LOCKED);
+        }
+        let changes = statement.writes() || statement.is_for_update();
+        (changes && is_read_locked(statement.table)).then_some(LOCKED_FOR_READING)
     }
 
     /// Follows a command that has succeeded. `oldest` is the newest state that was acknowledged at its arrival.

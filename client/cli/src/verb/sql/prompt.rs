@@ -19,7 +19,9 @@ pub(super) async fn run(ctx: &Ctx, mut script: Script<'_>, name: &str) -> Res<()
         let text = match editor.readline(&prompt) {
             Ok(text) => text + "\n",
             Err(ReadlineError::Interrupted) => {
+                let backslash = splitter.backslash;
                 splitter = Splitter::default();
+                splitter.backslash = backslash;
                 continue;
             }
             Err(ReadlineError::Eof) => break,

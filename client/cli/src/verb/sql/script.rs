@@ -141,6 +141,9 @@ impl<'a> Script<'a> {
                 self.source(&find_source(OsStr::from_bytes(&file).as_ref(), path), splitter).await
             }
         };
+        if done.is_ok() {
+            splitter.backslash = self.session.backslash();
+        }
         done.map_err(|fail| place.iter().fold(fail, |fail, place| located(place, fail)))
     }
 

@@ -2,6 +2,7 @@
 
 use super::{file, first_line};
 
+use plait_base::lexer::Backslash;
 use plait_base::system_tables;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::real;
@@ -59,6 +60,13 @@ impl Session {
         }
     }
 
+    pub fn backslash(&self) -> Backslash {
+        Backslash::ordinary_if(match self {
+            Session::Plait(shell) => shell.no_backslash_escapes(),
+            Session::MySql(session, _) => session.no_backslash_escapes(),
+        })
+    }
+
     /// Returns the server's answer. Fails if the statement can't be sent.
     pub async fn run(&mut self, statement: Statement, is_decoded: bool) -> Res<Result<Answer, Error>> {
         match self {
@@ -91,7 +99,9 @@ async fn run_over_mysql(
     statement: &[u8],
     is_decoded: bool,
 ) -> Res<Result<Answer, Error>> {
-    if let Some(named) = literal::local_file(statement) {
+    if let Some(named) =
+        literal::local_file(statement, Backslash::ordinary_if(session.no_backslash_escapes()))
+    {
         let what = format!("this is not run: {}", first_line(statement));
         let content = file::read(&named).map_err(|fail| Fail { what, ..fail })?;
         return Ok(session.load(statement, content).await);
@@ -112,11 +122,12 @@ async fn run_on_plait(
     Statement { line, bytes }: Statement,
     is_decoded: bool,
 ) -> Res<Result<Answer, Error>> {
-    let (shown, named) = (first_line(&bytes), literal::local_file(&bytes));
+    let backslash = Backslash::ordinary_if(session.no_backslash_escapes());
+    let (shown, named) = (first_line(&bytes), literal::local_file(&bytes, backslash));
     let mut answer = if session.is_latin1() && !is_decoded {
         session.run_latin1(bytes).await
     } else {
-        let text = literal::text(bytes).map_err(|at| {
+        let text = literal::text(bytes, backslash).map_err(|at| {
             let why = format!("its byte {} is not UTF-8, and is not between quotes", at + 1);
             Fail::new(Code::Invalid, format!("the statement in line {line} is not run"), why)
                 .next("save the file as UTF-8, or begin it with SET NAMES latin1")

@@ -176,7 +176,7 @@ pub fn not_imitated(scenario: &Scenario, settings: &[String]) -> Vec<String> {
         (sql.contended(changes_definition), "a change of a definition waits for open transactions"),
         (
             sql.running().find(locks_tables).map(|it| &it.place),
-            "LOCK TABLES waits for open readers, forbids other tables, and holds up Galera's replication",
+            "LOCK TABLES waits for open readers, and holds up Galera's replication",
         ),
         (sql.contended(|it| it.has("SKIP LOCKED")), "SKIP LOCKED locks gaps"),
         (sql.contended(|it| is_set_dirty || sets_dirty(it)), "READ UNCOMMITTED shows open writes"),

@@ -8,7 +8,7 @@ use plait_store::{Datum, Error};
 /// The value at the end of legs without wildcards.
 fn reach<'j>(root: &'j mut Json, legs: &[Leg]) -> Option<&'j mut Json> {
     legs.iter().try_fold(root, |json, leg| match (leg, json) {
-        (Leg::Key(key), json) => json.get_mut(key),
+        (Leg::Key(key), Json::Object(members)) => members.get_mut(key),
         (Leg::Index(index), Json::Array(items)) => index.at(items.len()).and_then(|at| items.get_mut(at)),
         (Leg::Index(index), json) => (index.at(1) == Some(0)).then_some(json),
         _ => None,
@@ -17,10 +17,11 @@ fn reach<'j>(root: &'j mut Json, legs: &[Leg]) -> Option<&'j mut Json> {
 
 /// The elements of a value. Any other value than an array first becomes an array of itself.
 fn array(json: &mut Json) -> &mut Vec<Json> {
-    if !json.is_array() {
-        *json = Json::Array(vec![json.take()]);
+    if json.as_array().is_none() {
+        *json = Json::Array(vec![std::mem::take(json)]);
     }
-    json.as_array_mut().expect("it was made an array")
+    let Json::Array(items) = json else { unreachable!("it was made an array") };
+    items
 }
 
 /// Applies `change` for each pair of a path and a value among the arguments.
@@ -106,7 +107,7 @@ pub fn patch<'a>(args: &[Datum<'a>], cx: &Cx) -> Evaluated<'a> {
         }
         match (&mut root, document(args, at, cx)?) {
             (Some(root), Some(patch)) => patched(root, patch),
-            (_, patch) => root = patch.filter(|patch| !patch.is_object()),
+            (_, patch) => root = patch.filter(|patch| patch.as_object().is_none()),
         }
     }
     result(&or_null!(root))
@@ -139,7 +140,7 @@ fn preserved(old: &mut Json, mut new: Json) {
 /// Source: RFC 7396, "JSON Merge Patch".
 fn patched(old: &mut Json, patch: Json) {
     let Json::Object(patch) = patch else { return *old = patch };
-    let mut members = if let Json::Object(members) = old.take() { members } else { Map::new() };
+    let mut members = if let Json::Object(members) = std::mem::take(old) { members } else { Map::new() };
     members.retain(|key, _| !patch.get(key).is_some_and(Json::is_null));
     for (key, new) in patch.into_iter().filter(|(_, new)| !new.is_null()) {
         patched(members.entry(key).or_insert(Json::Null), new);

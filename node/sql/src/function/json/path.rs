@@ -1,6 +1,6 @@
 //! JSON paths, such as `$.items[0]."unit price"`: parsing them, and finding the values that they name.
 
-use super::{Json, Steps, children, elements, refuse};
+use super::{Json, Steps, children, elements, refuse, string};
 use plait_store::{Datum, Error, unicode};
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -115,7 +115,7 @@ impl Path {
             let (mut next, mut seen) = (Vec::new(), BTreeSet::new());
             for json in found {
                 match (leg, json) {
-                    (Leg::Key(key), _) => next.extend(json.get(key)),
+                    (Leg::Key(key), Json::Object(members)) => next.extend(members.get(key)),
                     (Leg::AnyKey, Json::Object(members)) => next.extend(members.values()),
                     (Leg::Index(index), _) => {
                         let found = index.at(elements(json).len()).and_then(|at| elements(json).get(at));
@@ -172,7 +172,7 @@ fn walk(
             Some(key) if key.starts_with(unicode::is_alphabetic) && key.chars().all(is_plain) => {
                 write!(place, ".{key}")
             }
-            Some(key) => write!(place, ".{}", Json::from(&**key)),
+            Some(key) => write!(place, ".{}", string(key)),
             None => write!(place, "[{at}]"),
         };
         walk(child, place, starts, each)?;
