@@ -26,8 +26,11 @@ $artisan = static fn (string $command) => $expect(0, Artisan::call("$command --f
 mkdir(__DIR__ . '/bootstrap/cache', recursive: true);
 $application = Application::configure(__DIR__)->withExceptions()->create();
 $application->make(Kernel::class)->bootstrap();
-// Laravel's own handler would end a script with the exit code 0.
-set_exception_handler(null);
+// Laravel hides PHP's own report of an uncaught exception.
+set_exception_handler(static function (Throwable $error): never {
+    fwrite(STDERR, "$error\n");
+    exit(1);
+});
 echo "Laravel {$application->version()}\n";
 
 $name = 'Zoë 🧵';
