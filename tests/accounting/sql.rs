@@ -183,7 +183,7 @@ fn note_parts(def: &TableDef, note: &mut impl FnMut(&str, bool)) {
         note("a key on an expression", *hidden);
     }
 
-    for IndexDef { unique, comment, fulltext, parser: _, name: _, parts: _ } in indexes {
+    for IndexDef { unique, comment, fulltext, parser: _, is_implicit: _, name: _, parts: _ } in indexes {
         note("a unique key", *unique);
         note("a key's comment", !comment.is_empty());
         note("a FULLTEXT key", *fulltext);

@@ -85,7 +85,7 @@ fn a_character_set_is_taken_or_refused_as_in_set_names(cluster: &Cluster) {
         let mut raw = Raw::open(cluster, 1);
         let told = raw.query(&format!("SET NAMES {name}"));
         let wanted = charset(raw, told);
-        assert!(wanted == Ok(vec![name.to_owned()]) || wanted == Err(Some(1115)), "{name}: {wanted:?}");
+        assert!(wanted == Ok(vec![name.to_owned()]) || wanted == Err(Some(1235)), "{name}: {wanted:?}");
 
         let (mut raw, salt) = Raw::greeted(cluster.sql_port(1));
         let mut login = response(&salt);

@@ -67,11 +67,14 @@ def played(port, statements):
     return "; ".join(told)
 
 
+def cases(*files):
+    """The statements of each case, by its name."""
+    texts = (case for file in files for case in (HERE / file).read_text().split("\n\n-- ")[1:])
+    return {name: statements for name, *statements in (text.strip().splitlines() for text in texts)}
+
+
 def answers(port):
-    found = {}
-    for case in (HERE / "cases.sql").read_text().split("\n\n-- ")[1:]:
-        name, *statements = case.strip().splitlines()
-        found[name] = played(port, statements)
+    found = {name: played(port, statements) for name, statements in cases("cases.sql", "corners.sql", "known.sql").items()}
 
     with connect(port) as connection:
         found.update((name, outcome(ask)) for name, ask in parameters.answers(connection))
@@ -124,11 +127,13 @@ def main():
     with plait(options.programs) as port:
         own = answers(port)
 
-    wrong = [name for name in agreed if (own[name] in [agreed[name], MISSING]) == (name in LIKE_A_LITERAL)]
+    # A known difference that has gone is reported too, so that it leaves the manual.
+    known = [*LIKE_A_LITERAL, *cases("known.sql")]
+    wrong = [name for name in agreed if (own[name] in [agreed[name], MISSING]) == (name in known)]
     for name in wrong:
         print(f"{name}\n  both servers: {agreed[name]}\n  Plait: {own[name]}")
     missing = sum(own[name] == MISSING for name in agreed)
-    print(f"{len(agreed)} answers: {len(wrong)} wrong, {missing} refused with 1235, {len(LIKE_A_LITERAL)} known to differ")
+    print(f"{len(agreed)} answers: {len(wrong)} wrong, {missing} refused with 1235, {len(known)} known to differ")
     return int(bool(wrong))
 
 

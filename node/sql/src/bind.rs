@@ -125,6 +125,8 @@ pub struct Binder<'a, 'e> {
     always_compares_json: bool,
     /// True for an expression that was stored under version 7 of the rules. It has the values that it would have in a query.
     seventh_rules: bool,
+    /// True for the conversion of a column by an ALTER from before that version.
+    is_older_alter: bool,
     /// The zone in which a TIMESTAMP becomes a local time.
     zone: Zone,
     /// The VIRTUAL columns that follow that zone, of each table whose columns were named.
@@ -191,6 +193,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             first_rules: false,
             always_compares_json: false,
             seventh_rules: false,
+            is_older_alter: false,
             frames: vec![Frame::default()],
             scopes: Vec::new(),
             named: None,

@@ -15,6 +15,7 @@ pub(crate) mod database;
 mod draft;
 pub(crate) mod event;
 pub(crate) mod hidden;
+mod innodb;
 pub(crate) mod routine;
 mod selected;
 pub(crate) mod trigger;

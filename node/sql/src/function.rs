@@ -27,9 +27,9 @@ pub use choices::CURRENT_INSERT_ID;
 pub use dates::clock::{FRACTIONAL_SECONDS, TIMEDIFF_OF_ONE_TYPE};
 pub use dates::{STORED_SECONDS, UTC_NOW};
 pub use encodings::{LENIENT_FROM_BASE64, from_hex};
-pub use numbers::{DECIMAL_DIV, UNSIGNED_DIV};
+pub use numbers::{DECIMAL_DIV, ROUND_ONCE, UNSIGNED_DIV};
 pub use operators::Arith;
-pub use texts::{INSTR_BY_BYTES, LOCATE_BY_BYTES};
+pub use texts::{INSTR_BY_BYTES, LOCATE_BY_BYTES, STRICT_REPLACE};
 
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Form};
 use std::borrow::Cow;

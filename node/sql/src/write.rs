@@ -111,8 +111,8 @@ fn converted(
 ) -> Result<Value, Error> {
     let mut warn = |code, message| checks.warn("Warning", code, message);
 
-    if checks.notes_rounding
-        && let (Datum::Dec(exact), ColumnType::Decimal { scale, .. }) = (&datum, column.kind)
+    if let (Datum::Dec(exact), ColumnType::Decimal { scale, .. }) = (&datum, column.kind)
+        && exact.scale() > scale
         && exact.sub(exact.round(scale)).is_some_and(|rest| !rest.is_zero())
     {
         checks.warn("Note", 1265, format!("Data truncated for column '{}' at row {number}", column.name));

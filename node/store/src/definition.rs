@@ -372,8 +372,9 @@ impl Check {
     }
 
     /// Asks for the value of a definition's first column, converted for its second. The definition must have a clock.
-    pub fn conversion() -> Check {
-        Check::formula(1, "")
+    /// Its text has only the mark of the rules, with which a stored expression begins.
+    pub fn conversion(rules: u16) -> Check {
+        Check::formula(1, if rules < 7 { "" } else { "/*7*/ " })
     }
 
     /// The column that a [`formula`](Check::formula) computes; `None` for a condition.
@@ -430,6 +431,8 @@ pub struct IndexDef {
     /// True if the key holds the words of its columns, for `MATCH`.
     pub fulltext: bool,
     pub parser: crate::fulltext::Parser,
+    /// True if the key was made for a foreign key. It goes when another one can serve that.
+    pub is_implicit: bool,
 }
 
 /// A column of a secondary key.

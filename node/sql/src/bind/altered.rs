@@ -7,6 +7,7 @@ use crate::bind::stored::{apart, default};
 use crate::bind::{Reach, unsupported};
 use crate::expr::{Expr, Op, Type};
 use crate::function::Checks;
+use crate::parse::rules::ExpressionRules;
 use crate::write::convert;
 use plait_store::check::Condition;
 use plait_store::convert::Mode;
@@ -19,6 +20,8 @@ pub struct Assigned {
     column: Column,
     mode: Mode,
     clock: Clock,
+    /// False under the rules before version 7.
+    is_current: bool,
 }
 
 impl Assigned {
@@ -26,8 +29,12 @@ impl Assigned {
     pub fn compile(def: &TableDef, at: usize, text: &str, clock: &Clock) -> Result<Assigned, Error> {
         let column = def.columns[at].clone();
 
-        let expr = match text {
+        let (rules, expression) = ExpressionRules::split(text);
+        let is_current = rules >= ExpressionRules::Seventh;
+
+        let expr = match expression {
             "" => apart(Reach::Constants, |binder| {
+                binder.is_older_alter = !is_current;
                 binder.zone = clock.zone.clone();
                 binder.for_column(Expr::column(0, Type::of_column(&def.columns[0])), &column)
             })?,
@@ -37,11 +44,13 @@ impl Assigned {
             return unsupported("a random default");
         }
 
-        Ok(Assigned { expr, column, mode: def.mode.unwrap_or_default(), clock: clock.clone() })
+        Ok(Assigned { expr, column, mode: def.mode.unwrap_or_default(), clock: clock.clone(), is_current })
     }
 
     fn checks(&self) -> Checks {
-        Checks::new(self.mode.strict, self.mode, self.clock.zone.clone(), self.clock.now, 0)
+        let mut checks = Checks::new(self.mode.strict, self.mode, self.clock.zone.clone(), self.clock.now, 0);
+        checks.limits_columns = self.is_current;
+        checks
     }
 }
 

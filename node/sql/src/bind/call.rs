@@ -50,8 +50,12 @@ fn counts_whole(unit: &Expr) -> bool {
 }
 
 /// The function that takes the place of the library's, which older definitions still call.
-fn current_version(name: &str) -> Option<&'static function::Function> {
+fn current_version(name: &str, args: &[Expr]) -> Option<&'static function::Function> {
     Some(match name {
+        "ROUND" if args.get(1).is_some_and(|it| !matches!(it.as_constant(), Some(Datum::Int(0..)))) => {
+            &function::ROUND_ONCE
+        }
+        "REPLACE" if args[2].ty.nullable => &function::STRICT_REPLACE,
         "FROM_BASE64" => &function::LENIENT_FROM_BASE64,
         "INSTR" => &function::INSTR_BY_BYTES,
         "LOCATE" => &function::LOCATE_BY_BYTES,
@@ -181,7 +185,7 @@ impl Binder<'_, '_> {
             Some(Ok(_)) if name == "TIME_TO_SEC" && self.first_rules => {
                 self.library_call(&function::FRACTIONAL_SECONDS, args)
             }
-            Some(Ok(_)) if let Some(current) = current_version(name).filter(|_| self.is_current()) => {
+            Some(Ok(_)) if let Some(current) = current_version(name, &args).filter(|_| self.is_current()) => {
                 self.library_call(current, args)
             }
             Some(function) => self.library_call(function?, args),

@@ -251,9 +251,14 @@ impl Binder<'_, '_> {
         {
             self.convert(&mut expr, Target::Bytes { bytes_max: None });
         }
-        // ALTER converts with this code, so a FLOAT(m,d) must go on giving its decimal digits.
-        let is_scaled = matches!(expr.ty.form, Form::Scaled { .. });
-        if crate::function::types::is_number(kind) && !is_scaled { self.number(expr) } else { instant(expr) }
+        // Under older rules, a FLOAT(m,d) gives its decimal digits.
+        let is_older = self.is_older_alter || !self.is_current();
+        let gives_digits = is_older && matches!(expr.ty.form, Form::Scaled { .. });
+        if crate::function::types::is_number(kind) && !gives_digits {
+            self.number(expr)
+        } else {
+            instant(expr)
+        }
     }
 
     /// Gives a TIME today's date, if the type `wanted` has a date.

@@ -182,8 +182,11 @@ impl Binder<'_, '_> {
     pub(super) fn as_json(&self, parts: &mut [Expr]) -> bool {
         let is_json = !self.first_rules && parts.iter().any(|part| part.ty.is_json());
         for part in parts.iter_mut().filter(|part| is_json && !part.ty.is_null()) {
+            // In MySQL, a date or time is greater than any document. So is its text, which is none.
+            let is_last = self.is_current() && is_moment(part.ty.kind);
+            let form = if is_last { Form::Json } else { part.ty.form };
             // A JSON column is converted too, so that no key on its text is used.
-            self.convert(part, Target::JsonValue(Yielded { kind: part.ty.kind, form: part.ty.form }));
+            self.convert(part, Target::JsonValue(Yielded { kind: part.ty.kind, form }));
         }
         is_json
     }

@@ -187,6 +187,10 @@ impl Binder<'_, '_> {
                     &mut from.0.parts[..]
                     && !index_directives.is_empty()
                 {
+                    // A view stays readable when a key is dropped.
+                    if self.view.is_none() {
+                        check_hints(index_directives, &table.info)?;
+                    }
                     *hints = hints_of(index_directives, &table.info);
                 }
                 Ok(from)
@@ -343,6 +347,22 @@ impl Binder<'_, '_> {
             Names::of(Offer { alias: alias.into(), database: None, values, nullable: false }),
         ))
     }
+}
+
+fn check_hints(written: &[ast::TableIndexDirective], info: &TableInfo) -> Result<(), Error> {
+    let is_key = |name: &str| {
+        info.def.indexes.iter().any(|it| same_name(&it.name, name))
+            || same_name(PRIMARY, name) && !info.def.primary.is_empty()
+    };
+    for directive in written {
+        if let ast::TableIndexDirective::MySql(hint) = directive
+            && let Some(name) = hint.index_names.iter().find(|name| !is_key(&name.value))
+        {
+            let (name, table) = (&name.value, &info.heads[0].table);
+            return refuse(1176, "42000", format!("Key '{name}' doesn't exist in table '{table}'"));
+        }
+    }
+    Ok(())
 }
 
 /// Binds the index hints of a table. Those for ORDER BY or GROUP BY alone are left out, and so are names of no key.

@@ -12,7 +12,7 @@ use plait_store::{Collation, Error, Form};
 
 impl Binder<'_, '_> {
     pub(super) fn json_scalar(&self) -> Target {
-        Target::JsonScalar { keeps_digits: self.is_current() }
+        Target::JsonScalar { keeps_digits: self.is_current() && !self.is_older_alter }
     }
 
     /// Returns whether [`Binder::convert_json`] changes this operand.

@@ -132,7 +132,7 @@ impl Binder<'_, '_> {
 }
 
 pub fn charset(name: &str) -> Result<Charset, Error> {
-    Charset::named(name).map_or_else(|| refuse(1115, "42000", format!("Unknown character set: '{name}'")), Ok)
+    crate::session::collations::charset_named(name)
 }
 
 /// A byte string that can also be used as a number. The last eight bytes form the number.

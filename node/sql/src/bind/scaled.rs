@@ -71,7 +71,12 @@ impl Binder<'_, '_> {
         if !ty.is_float() || !self.is_current() {
             return ty;
         }
-        let Some(mut scale) = common_scale(operands.clone(), scale_of) else { return ty };
+        // In arithmetic, NULL is a double without a fraction.
+        let has_null = how.is_some() && operands.clone().into_iter().any(Type::is_null);
+        let null =
+            Type { form: Form::Scaled { digits: WHOLE_DIGITS, scale: 0 }, ..Type::of(ColumnType::Double) };
+        let all = operands.clone().into_iter().map(|ty| -> &Type { ty }).chain(has_null.then_some(&null));
+        let Some(mut scale) = common_scale(all, scale_of) else { return ty };
 
         let mut has_more_digits = operands.clone().into_iter().any(|ty| ty.rounding == Rounding::MoreDigits);
         match how {

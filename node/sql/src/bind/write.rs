@@ -103,7 +103,7 @@ pub fn count_differs<T>(row: usize) -> Result<T, Error> {
 }
 
 fn not_updatable<T>(name: &str, what: &str) -> Result<T, Error> {
-    refuse(1288, "HY000", format!("The target table {name} of the {what} is not updatable"))
+    unsupported(format!("{what} of the view or derived table {name}"))
 }
 
 pub fn generated<T>(info: &TableInfo, column: usize) -> Result<T, Error> {
@@ -212,9 +212,7 @@ impl Binder<'_, '_> {
         let table = self.table(&insert.table, Privilege::INSERT.with(also))?;
         let info = Arc::clone(&table.info);
         if info.is_view() {
-            let message =
-                format!("The target table {} of the INSERT is not insertable-into", insert.table.name);
-            return refuse(1471, "HY000", message);
+            return not_updatable(&insert.table.name, "INSERT");
         }
         // A trigger may set a variable that a later row reads.
         self.assigns |= !info.def.triggers.is_empty()

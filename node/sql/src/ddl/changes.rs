@@ -52,6 +52,9 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
     let Altered { draft, mut cells, .. } = altered;
     let mut def = catalogue::normal(crate::compile_check, &draft.finished(it.vars)?)?;
     recompute(old, &def, &mut cells);
+    if let Some(manner) = &alter.without_copy {
+        super::innodb::admit_without_copy(manner, old, &def, &cells)?;
+    }
     if it.store.rows_about(info.id) > 0 {
         check_conversions(old, &def, &cells)?;
     }
@@ -177,6 +180,7 @@ impl Altered<'_> {
                     || refuse(1176, "42000", format!("Key '{old}' doesn't exist in table '{table}'"));
                 let at = self.draft.index_named(old).ok_or_else(missing)?;
                 self.draft.def.indexes[at].name.clone_from(new);
+                self.draft.def.indexes[at].is_implicit = false;
                 Ok(())
             }
             Change::Rename(name) => {

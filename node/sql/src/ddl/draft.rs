@@ -2,7 +2,7 @@
 
 use crate::ddl::alter::Planner;
 use crate::ddl::column::constant;
-use crate::ddl::{ENGINES, hidden, long, not_agreed, refuse};
+use crate::ddl::{ENGINES, hidden, innodb, long, not_agreed, refuse};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::cursor::unsupported;
 use crate::parse::expression::{Expression, without_table};
@@ -22,6 +22,8 @@ pub struct Draft {
     rules: ExpressionRules,
     /// True while a node may be in the cluster that knows only the first rules.
     is_mixed: bool,
+    /// True if the table may have what InnoDB refuses, because it has that already or comes from a backup.
+    is_beyond_innodb: bool,
     /// For each new foreign key: its position, and the name of the index to create for it.
     foreign: Vec<(usize, Option<String>)>,
     /// New expressions, each with the name of its column, if any. They may refer to columns that are defined later.
@@ -52,7 +54,14 @@ impl Draft {
             Some(version) => ExpressionRules::at(version),
             None => ExpressionRules::NEWEST,
         };
-        Draft { def, rules: agreed.min(of_source), is_mixed: !it.has_new_rules(), ..Draft::default() }
+        let is_beyond_innodb = it.vars.client.backup_rules.is_some() || innodb::admit(&def).is_err();
+        Draft {
+            def,
+            rules: agreed.min(of_source),
+            is_mixed: !it.has_new_rules(),
+            is_beyond_innodb,
+            ..Draft::default()
+        }
     }
 
     fn has_new_rules(&self) -> bool {
@@ -145,12 +154,24 @@ impl Draft {
         if !self.def.primary.is_empty() {
             return Err(refuse(1068, "42000", "Multiple primary key defined"));
         }
+        self.drop_implicit_keys(parts);
         self.def.set_primary_key(parts);
         Ok(())
     }
 
+    /// Drops the keys that were made for foreign keys, if a new key with these parts serves those too.
+    fn drop_implicit_keys(&mut self, parts: &[IndexPart]) {
+        let whole = |parts: &[IndexPart]| Vec::from_iter(parts.iter().map(|it| (it.column, it.prefix)));
+        self.def
+            .indexes
+            .retain(|index| !index.is_implicit || !whole(parts).starts_with(&whole(&index.parts)));
+    }
+
     /// Adds a key. An unnamed key is named after its first column.
     fn index(&mut self, name: Option<&str>, index: IndexDef) -> Result<(), Error> {
+        if !index.fulltext {
+            self.drop_implicit_keys(&index.parts);
+        }
         let taken = |name: &str| self.index_named(name).is_some() || name.eq_ignore_ascii_case(PRIMARY);
         let name = match name {
             Some(name) if self.index_named(name).is_some() => {
@@ -231,7 +252,15 @@ impl Draft {
             let (unique, comment) = (key.kind == KeyKind::Unique, key.comment.clone());
             return self.index(
                 key.name.as_deref(),
-                IndexDef { name: String::new(), parts, unique, comment, fulltext, parser: key.parser },
+                IndexDef {
+                    name: String::new(),
+                    parts,
+                    unique,
+                    comment,
+                    fulltext,
+                    parser: key.parser,
+                    is_implicit: false,
+                },
             );
         }
         self.primary(&parts)
@@ -295,7 +324,8 @@ impl Draft {
                     .iter()
                     .map(|column| IndexPart { column: *column, ..IndexPart::default() })
                     .collect();
-                self.index(index.as_deref(), IndexDef { parts, ..IndexDef::default() })?;
+                let is_implicit = self.rules >= ExpressionRules::Seventh;
+                self.index(index.as_deref(), IndexDef { parts, is_implicit, ..IndexDef::default() })?;
             }
         }
         Ok(())
@@ -366,6 +396,9 @@ impl Draft {
             let message = "Unable to create or change a table without a primary key, when the system variable \
                            'sql_require_primary_key' is set";
             return Err(refuse(3750, "HY000", message));
+        }
+        if !self.is_beyond_innodb {
+            innodb::admit(&def)?;
         }
         crate::bind::stored::check_computed(&def)?;
         crate::bind::zoned::admit(&def, vars.zone())?;

@@ -27,8 +27,6 @@ pub struct Checks {
     pub mode: Mode,
     /// True without the mode `ERROR_FOR_DIVISION_BY_ZERO`. Such a division then gives no warning.
     pub divides_silently: bool,
-    /// True in a stored program, where a handler may take the note that a decimal was rounded.
-    pub notes_rounding: bool,
     /// True if an assigned value must be within MySQL's limits for its column (`write::limits`).
     pub limits_columns: bool,
     pub zone: Zone,

@@ -90,6 +90,16 @@ const WHOLE: Yields = Yields::By(|args| {
     })
 });
 
+/// ROUND from version 7 of the rules on. For tens and hundreds, the older one first rounds to an integer.
+pub static ROUND_ONCE: Function =
+    numeric("ROUND", 1, 2, Yields::By(rounded), |a, c| match (&a[0], c.int(&a[1])?) {
+        (Datum::Dec(n), Some(places @ ..0)) => {
+            let whole = or_null!(n.rem(Decimal::from(1_i64)).and_then(|fraction| n.sub(fraction)));
+            round(&[Datum::Dec(whole), Datum::Int(places)], c)
+        }
+        (_, places) => round(&[a[0].clone(), places.map_or(Datum::Null, Datum::Int)], c),
+    });
+
 fn rounded(args: &[Arg]) -> Result<ColumnType, Error> {
     let ColumnType::Decimal { digits, scale } = args[0].kind else { return Ok(types::number(args[0].kind)) };
     let places = args.get(1).map_or(Some(0), Arg::int).map_or(scale, |places| places.clamp(0, 30) as u8);

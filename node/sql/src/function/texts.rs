@@ -65,6 +65,10 @@ pub static INSTR_BY_BYTES: Function = lettered("INSTR", 2, 2, INT, |a, c| positi
 pub static LOCATE_BY_BYTES: Function =
     lettered("LOCATE", 2, 3, INT, |a, c| position(&a[1], &a[0], or_null!(c.int_or(a.get(2), 1)?), true, c));
 
+/// REPLACE from version 7 of the rules on. The older one gives NULL only if it finds something to replace by that.
+pub static STRICT_REPLACE: Function =
+    lettered("REPLACE", 3, 3, REPLACED, |a, c| if a[2].is_null() { Ok(Datum::Null) } else { replace(a, c) });
+
 const fn lettered(
     name: &'static str,
     min: usize,

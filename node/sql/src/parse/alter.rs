@@ -16,6 +16,8 @@ pub struct AlterTable {
     pub is_index_statement: bool,
     /// True if the statement has the clause FORCE.
     pub forces: bool,
+    /// The first ALGORITHM or LOCK that forbids a copy of the table.
+    pub without_copy: Option<String>,
     pub changes: Vec<Change>,
     pub options: Options,
 }
@@ -82,6 +84,7 @@ impl AlterTable {
             if_exists: false,
             is_index_statement: !changes.is_empty(),
             forces: false,
+            without_copy: None,
             changes,
             options: Options::default(),
         }
@@ -108,7 +111,7 @@ pub fn create_index(p: &mut Parser<'_>) -> Result<AlterTable, Error> {
     p.want("ON")?;
     let table = p.table()?;
     key_tail(p, &mut key)?;
-    while manner(p)? {}
+    while manner(p)?.is_some() {}
     Ok(AlterTable::of(table, vec![Change::Add(Element::Key(key))]))
 }
 
@@ -117,17 +120,15 @@ pub fn drop_index(p: &mut Parser<'_>) -> Result<AlterTable, Error> {
     let (if_exists, name) = (p.eat("IF EXISTS"), p.name()?);
     p.want("ON")?;
     let table = p.table()?;
-    while manner(p)? {}
+    while manner(p)?.is_some() {}
     Ok(AlterTable::of(table, vec![Change::Drop { what: Dropped::Index, name, if_exists }]))
 }
 
-/// Takes ALGORITHM or LOCK. They have no effect: Plait has one way to alter a table, and it needs no lock.
-fn manner(p: &mut Parser<'_>) -> Result<bool, Error> {
-    if p.eat_one(&["ALGORITHM", "LOCK"]).is_none() {
-        return Ok(false);
-    }
+/// Takes ALGORITHM or LOCK. Plait has one way to alter a table, and it needs no lock.
+fn manner(p: &mut Parser<'_>) -> Result<Option<String>, Error> {
+    let Some(option) = p.eat_one(&["ALGORITHM", "LOCK"]) else { return Ok(None) };
     p.eat_sign('=');
-    p.name().map(|_| true)
+    Ok(Some(format!("{option}={}", p.name()?.to_ascii_uppercase())))
 }
 
 fn clause(p: &mut Parser<'_>, it: &mut AlterTable) -> Result<(), Error> {
@@ -146,7 +147,12 @@ fn clause(p: &mut Parser<'_>, it: &mut AlterTable) -> Result<(), Error> {
         return Ok(());
     }
     // As in InnoDB, none of these changes the table.
-    if p.eat_one(&["DISABLE KEYS", "ENABLE KEYS"]).is_some() || manner(p)? {
+    if p.eat_one(&["DISABLE KEYS", "ENABLE KEYS"]).is_some() {
+        return Ok(());
+    }
+    if let Some(manner) = manner(p)? {
+        let forbids_copy = matches!(&*manner, "ALGORITHM=INSTANT" | "ALGORITHM=INPLACE" | "LOCK=NONE");
+        it.without_copy = it.without_copy.take().or(forbids_copy.then_some(manner));
         return Ok(());
     }
     match p.eat_one(&["ADD", "DROP", "MODIFY", "CHANGE", "ALTER", "RENAME", "CONVERT TO"]) {

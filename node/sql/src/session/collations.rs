@@ -102,9 +102,17 @@ pub(super) fn of_login(collation: u16) -> Result<Option<Charset>, Error> {
     charset_name(collation).map(charset_named).transpose()
 }
 
+/// MySQL's other character sets.
+const MISSING_CHARSETS: &str = "armscii8 big5 cp1250 cp1251 cp1256 cp1257 cp850 cp852 cp866 cp932 dec8 eucjpms euckr \
+    gb18030 gb2312 gbk geostd8 greek hebrew hp8 keybcs2 koi8r koi8u latin2 latin5 latin7 macce macroman sjis swe7 tis620 \
+    ucs2 ujis utf16 utf16le utf32";
+
 pub fn charset_named(name: &str) -> Result<Charset, Error> {
     Charset::named(name).ok_or_else(|| {
         let known = Charset::ALL.map(Charset::name).join(", ");
+        if MISSING_CHARSETS.split(' ').any(|it| it.eq_ignore_ascii_case(name)) {
+            return Error::Unsupported { what: format!("the character set {name} (it has {known})") };
+        }
         refuse(1115, "42000", format!("Unknown character set: '{name}'; this server has {known}"))
     })
 }

@@ -119,7 +119,6 @@ impl Env<'_> {
             0,
         );
         checks.divides_silently = !self.vars.mode().has(SqlMode::ERROR_FOR_DIVISION_BY_ZERO);
-        checks.notes_rounding = self.vars.locals.program.is_some();
         checks.limits_columns = self.vars.client.backup_rules.is_none();
         checks.held = Some(self.vars.held.clone());
         checks.system_zone = self.vars.state.system.system_zone.clone();

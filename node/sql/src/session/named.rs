@@ -99,6 +99,8 @@ pub(crate) struct Held {
     locks: BTreeMap<String, Hold>,
     /// The names of its statement's claims. Nothing depends on them, so it does not notice their loss.
     pub claims: BTreeSet<String>,
+    /// True if its last locks of tables were those of `LOCK TABLES`, and not those that a statement takes by itself.
+    pub are_asked_for: bool,
     /// The published position at which the session was last found to have all these locks.
     checked_at: Cell<Option<Seqno>>,
 }
@@ -442,7 +444,10 @@ impl Named {
                 vars.locks.claims.extend(locks.into_iter().map(|lock| lock.name));
                 return Ok(None);
             }
-            (Found::Took(locks), _) => {
+            (Found::Took(locks), ask) => {
+                if matches!(ask, Ask::LockTables { .. } | Ask::NewTable { .. }) {
+                    vars.locks.are_asked_for = matches!(ask, Ask::LockTables { if_exists: false, .. });
+                }
                 for lock in locks {
                     let row = row::encode(&lock.values());
                     held.insert(lock.name, Hold { times: 1, row });

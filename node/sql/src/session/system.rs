@@ -320,6 +320,9 @@ impl Vars {
         if repeats_stride {
             return Ok(());
         }
+        if name.starts_with("auto_increment_") {
+            return Err(Error::Unsupported { what: format!("another {name}") });
+        }
         if *rule == Rule::Fixed {
             return Err(refuse(1238, "HY000", format!("Variable '{name}' is a read only variable")));
         }

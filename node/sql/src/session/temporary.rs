@@ -225,6 +225,9 @@ impl Defining {
     }
 
     fn next(&mut self, env: &mut Env<'_>) -> Result<Option<Op>, Error> {
+        if env.vars.read_only && matches!(self.what, Define::Alter(_)) {
+            return Err(crate::ddl::read_only());
+        }
         match &mut self.what {
             Define::Drop(names) => Ok(names.pop().and_then(|name| {
                 let table = env.vars.temporary.table(&name)?;
@@ -252,6 +255,11 @@ impl Defining {
                         _ if !def.foreign.is_empty() => {
                             crate::bind::refuse(1215, "HY000", "A temporary table cannot have a foreign key")
                         }
+                        _ if def.indexes.iter().any(|index| index.fulltext) => crate::bind::refuse(
+                            1796,
+                            "HY000",
+                            "Cannot create FULLTEXT index on temporary InnoDB table",
+                        ),
                         None => Ok(Some(Op::Create(def))),
                         Some(_) if table.or_replace => {
                             crate::bind::unsupported("CREATE OR REPLACE of a temporary table that exists")

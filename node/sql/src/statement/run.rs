@@ -83,7 +83,7 @@ impl Run {
                 memory.writing.push((table.info.id, table.temporary));
             }
         }
-        if env.vars.locks.has_tables() && env.vars.locals.caller.is_none() {
+        if env.vars.locks.are_asked_for && env.vars.locks.has_tables() && env.vars.locals.caller.is_none() {
             table_locks::admit(&compiled.needs, &targets, env)?;
         }
         if env.vars.safe_updates()

@@ -210,11 +210,16 @@ fn autocommit_holds_under_a_lock_for_reading() {
         ("SET autocommit = 0; LOCK TABLES t READ", false),
     ];
     for (start, is_committed) in starts {
-        let (mut cluster, mut session) = prepared(start);
-        sql(&mut cluster, &mut session, "INSERT INTO other VALUES (77)").unwrap();
+        let (mut cluster, mut session) = prepared("");
+        // Only a function can write a table that is not locked.
+        let function = "CREATE FUNCTION put() RETURNS INT BEGIN INSERT INTO other VALUES (77); RETURN 1; END";
+        for text in [function].into_iter().chain(start.split(';')) {
+            done(&mut cluster, &mut session, text);
+        }
+        sql(&mut cluster, &mut session, "DO put()").unwrap();
         sql(&mut cluster, &mut session, "ROLLBACK").unwrap();
 
-        let again = sql(&mut cluster, &mut session, "INSERT INTO other VALUES (77)");
+        let again = sql(&mut cluster, &mut session, "DO put()");
         assert_eq!(again.err().map(|error| error.code().0), is_committed.then_some(1062), "{start}");
     }
 }

@@ -155,7 +155,7 @@ impl Converter {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(slot) => {
                 let pair = TableDef { columns: vec![old.clone(), new.clone()], ..alter.def.clone() };
-                slot.insert((self.compile)(&pair, &Check::conversion())?)
+                slot.insert((self.compile)(&pair, &Check::conversion(self.version))?)
             }
         };
         conversion.cell(std::slice::from_ref(value), number)

@@ -31,8 +31,9 @@ const CLOCK: u8 = 14;
 const REBUILDS: u8 = 15;
 // The following is written only once a cluster has agreed on version 4.
 const NUMBERS_ZEROS: u8 = 16;
-// The following is written only once a cluster has agreed on version 7.
+// The following are written only once a cluster has agreed on version 7.
 const NGRAMS: u8 = 17;
+const IMPLICIT: u8 = 18;
 
 /// Maximum distance of a statement's time from 1970, in microseconds. Sums with such a time do not overflow.
 const NOW_MAX: u64 = 1 << 60;
@@ -76,6 +77,9 @@ pub fn encode(def: &TableDef) -> Vec<u8> {
         if index.parser == Parser::Ngrams {
             w.u8(NGRAMS).varint(at);
         }
+    }
+    for (at, _) in (0..).zip(&def.indexes).filter(|(_, index)| index.is_implicit) {
+        w.u8(IMPLICIT).varint(at);
     }
     for (at, column) in (0..).zip(&def.columns) {
         if column.collation != Collation::default() {
@@ -124,6 +128,7 @@ pub fn decode(r: &mut Reader<'_>, def: &mut TableDef) -> Result<(), Error> {
             NUMBERS_ZEROS => def.numbers_zeros = true,
             REBUILDS => def.rebuilds = true,
             FULLTEXT => one(r, &mut def.indexes)?.fulltext = true,
+            IMPLICIT => one(r, &mut def.indexes)?.is_implicit = true,
             NGRAMS => one(r, &mut def.indexes)?.parser = Parser::Ngrams,
             COLLATION => {
                 let column = one(r, &mut def.columns)?;

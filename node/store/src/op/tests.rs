@@ -123,6 +123,7 @@ fn the_others_come_back() {
             unique: true,
             comment: "of a key".into(),
             fulltext: true,
+            is_implicit: true,
             parser: crate::fulltext::Parser::Ngrams,
         }],
         stamps: Vec::new(),

@@ -218,6 +218,13 @@ impl Txn {
                     continue;
                 }
                 let Some(path) = foreign::path(&child.def, &key.columns) else { continue };
+                // The scan of the children would not find a deleted row that refers to itself.
+                let is_own_child =
+                    *id == info.id && foreign::values(&before, &key.columns).as_ref() == Some(&place);
+                let restricts = matches!(key.on_delete, Referential::NoAction | Referential::Restrict);
+                if after.is_none() && is_own_child && restricts {
+                    return Err(has_children(&child.def, key));
+                }
                 if self.chain.len() == DEPTH_MAX {
                     let message =
                         format!("Foreign key cascade delete/update exceeds max depth of {DEPTH_MAX}.");

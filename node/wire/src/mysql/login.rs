@@ -37,6 +37,12 @@ impl Login {
         auth::proves(&self.answer, &self.salt, kept)
     }
 
+    /// Returns whether the client has used the SHA-256 plugin for a password of which only the native hash is known.
+    /// Then answer with [`Connection::ask_native`](super::Connection::ask_native).
+    pub fn needs_native(&self, kept: &Stored) -> bool {
+        self.answer.len() == 32 && kept.is_some_and(|(_, sha2)| sha2 == [0; 32])
+    }
+
     /// Returns whether the client sent a password. Used in the message of error 1045 (access denied).
     pub fn with_password(&self) -> bool {
         !self.answer.is_empty()
@@ -69,8 +75,14 @@ impl Greeting<'_> {
         out.extend_from_slice(&[0; 10]);
         out.extend_from_slice(&self.salt[8..]);
         out.push(0);
-        out.extend_from_slice(auth::NATIVE.as_bytes());
+        out.extend_from_slice(self.plugin().as_bytes());
         out.push(0);
+    }
+
+    /// From 8.4 on, MySQL has the native plugin turned off, and its newer clients lack it.
+    fn plugin(&self) -> &'static str {
+        let numbers = self.version.split('.').take(2).map(|number| number.parse().unwrap_or(0_u32));
+        if numbers.ge([8, 4]) { auth::SHA2 } else { auth::NATIVE }
     }
 }
 
@@ -87,7 +99,7 @@ impl Asked {
     /// Returns whether the authentication response may come from the SHA-256 plugin.
     pub fn sha2(&self) -> bool {
         self.plugin.as_ref().is_some_and(|name| name == auth::SHA2.as_bytes())
-            && self.login.answer.len() == 32
+            && matches!(self.login.answer.len(), 0 | 32)
     }
 
     /// Returns whether the authentication response may come from the native plugin.
@@ -141,10 +153,15 @@ pub fn response(packet: &Packet, salt: &[u8; SALT_BYTES], secured: bool) -> Resu
         found_rows: caps & cap::FOUND_ROWS != 0,
         multi_statements: caps & cap::MULTI_STATEMENTS != 0,
         change_user: false,
-        answer: answer.to_vec(),
+        answer: given(answer),
         salt: *salt,
     };
     Ok(Asked { caps, login, plugin })
+}
+
+/// For an empty password, the SHA-256 plugin of MySQL's library sends one zero.
+fn given(answer: &[u8]) -> Vec<u8> {
+    if answer == [0] { Vec::new() } else { answer.to_vec() }
 }
 
 /// Parses COM_CHANGE_USER, without its command byte.
@@ -167,7 +184,7 @@ pub fn change(body: &[u8], caps: u32, salt: &[u8; SALT_BYTES]) -> Result<Asked, 
         found_rows: caps & cap::FOUND_ROWS != 0,
         multi_statements: caps & cap::MULTI_STATEMENTS != 0,
         change_user: true,
-        answer: answer.to_vec(),
+        answer: given(answer),
         salt: *salt,
     };
     Ok(Asked { caps, login, plugin })

@@ -129,7 +129,7 @@ enum Phase {
     /// The client has asked for TLS, and waits for the handshake.
     Securing,
     /// The server has asked the client to switch to the native authentication plugin.
-    Switching(Box<Asked>),
+    Switching(Box<Login>),
     /// Waiting for the host to accept or deny the login.
     Entering,
     /// Waiting for the client's next command.
@@ -173,12 +173,6 @@ pub struct Connection {
     tls: Tls,
     /// Converts the client's statements to UTF-8; `None` if they are UTF-8 already.
     decode: Option<fn(&[u8]) -> String>,
-}
-
-impl std::fmt::Debug for Asked {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Asked").field("user", &self.login.user).finish_non_exhaustive()
-    }
 }
 
 impl Connection {
@@ -392,10 +386,10 @@ impl Connection {
                 self.multi_statements = asked.login.multi_statements;
                 Ok(self.enter(asked, out))
             }
-            Phase::Switching(mut asked) => {
-                asked.login.answer = packet.head.into_iter().chain(packet.body).collect();
+            Phase::Switching(mut login) => {
+                login.answer = packet.head.into_iter().chain(packet.body).collect();
                 self.phase = Phase::Entering;
-                Ok(Some(Event::Login(asked.login)))
+                Ok(Some(Event::Login(*login)))
             }
             Phase::Securing | Phase::Entering | Phase::Answering | Phase::Closed => {
                 unreachable!("it is not the client's turn")
@@ -407,7 +401,7 @@ impl Connection {
     /// the native plugin.
     fn enter(&mut self, asked: Asked, out: &mut Vec<u8>) -> Option<Event> {
         if asked.sha2() {
-            self.sha2 = true;
+            self.sha2 = asked.login.with_password();
             self.phase = Phase::Entering;
             return Some(Event::Login(asked.login));
         }
@@ -415,6 +409,12 @@ impl Connection {
             self.phase = Phase::Entering;
             return Some(Event::Login(asked.login));
         }
+        self.ask_native(asked.login, out);
+        None
+    }
+
+    /// Asks the client to prove its password with the native plugin. The login then comes again.
+    pub fn ask_native(&mut self, login: Login, out: &mut Vec<u8>) {
         let salt = self.salt;
         self.packet(out, |out| {
             out.push(0xfe);
@@ -423,8 +423,7 @@ impl Connection {
             out.extend_from_slice(&salt);
             out.push(0);
         });
-        self.phase = Phase::Switching(Box::new(asked));
-        None
+        (self.phase, self.sha2) = (Phase::Switching(Box::new(login)), false);
     }
 
     /// Sets how the client's statements are converted to UTF-8, from a character set with one byte for each character.

@@ -165,6 +165,48 @@ fn a_denied_login_ends_the_connection() {
 }
 
 #[test]
+fn the_greeting_names_the_plugin_of_its_version() {
+    let plugins =
+        [("5.7.44", auth::NATIVE), ("8.0.42", auth::NATIVE), ("8.4.2", auth::SHA2), ("9.1.0", auth::SHA2)];
+    for (version, plugin) in plugins {
+        let mut out = Vec::new();
+        Connection::open(Hello { version, connection: 1, salt: SALT, packet_bytes_max: MAX }, &mut out);
+        assert!(out.ends_with(format!("{plugin}\0").as_bytes()), "{version}");
+    }
+}
+
+#[test]
+fn an_empty_password_needs_no_other_plugin() {
+    for answer in [&[][..], &[0]] {
+        let (mut conn, mut out) = greeted();
+        conn.feed(&frame(1, &response(BASE | cap::PLUGIN_AUTH, "ann", answer, "", auth::SHA2)));
+        out.clear();
+        let login = login(conn.next(&mut out));
+        assert!(login.proves(&None) && !login.proves(&auth::stored("plait")));
+
+        conn.ok(&Okay::default(), false, &mut out);
+        assert_eq!(packets(&out).len(), 1);
+    }
+}
+
+#[test]
+fn a_password_with_only_a_native_hash_is_proved_natively() {
+    let (mut conn, mut out) = greeted();
+    let kept = auth::stored("plait").map(|(native, _)| (native, [0; 32]));
+    let answer = auth::scramble_sha2("plait", &SALT);
+    conn.feed(&frame(1, &response(BASE | cap::PLUGIN_AUTH, "ann", &answer, "", auth::SHA2)));
+    let first = login(conn.next(&mut out));
+    assert!(first.needs_native(&kept) && !first.needs_native(&auth::stored("plait")));
+
+    conn.ask_native(first, &mut out);
+    conn.feed(&frame(3, &auth::scramble("plait", &SALT)));
+    assert!(login(conn.next(&mut out)).proves(&kept));
+    out.clear();
+    conn.ok(&Okay::default(), false, &mut out);
+    assert_eq!(packets(&out).len(), 1);
+}
+
+#[test]
 fn another_plugin_is_asked_to_switch() {
     let (mut conn, mut out) = greeted();
     let other = response(BASE | cap::PLUGIN_AUTH, "ann", &[7; 32], "", "dialog");

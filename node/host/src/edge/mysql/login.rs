@@ -55,6 +55,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Talk<S> {
                 self.ask(request).await?.map(|reply| Account::of(&reply))
             }
         };
+        if matches!(&account, Ok(Some(account)) if login.needs_native(&account.password)) {
+            self.conn.ask_native(login, &mut self.out);
+            return Ok(());
+        }
+
         let answer = match account.map(|account| account.filter(|account| login.proves(&account.password))) {
             Ok(None) => {
                 self.shared.brake.wrong();

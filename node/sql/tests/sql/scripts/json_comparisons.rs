@@ -151,8 +151,6 @@ fn each_operator_compares_json_as_mysql_does() {
         let right = match value {
             // MySQL's FIELD has the collation of its first argument.
             r#"'"a"'"# if operator.starts_with("FIELD") => mariadb.to_owned(),
-            // Plait's JSON has no dates, so a date becomes a string.
-            DATE if AS_JSON.contains(&operator) => ask(&operator.replace('?', "'2024-01-02'")),
             // The servers disagree about a text that is no date.
             DATE if operator.starts_with("LEAST") => vec!["-"; DOCUMENTS.len()].join("|"),
             _ => mysql.to_owned(),

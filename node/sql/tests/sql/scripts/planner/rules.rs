@@ -258,6 +258,9 @@ fn no_rule_changes_an_answer() {
                 "CREATE TABLE t (id INT PRIMARY KEY, k INT, n INT UNSIGNED, {texts}, d DECIMAL(4,1), KEY (k))"
             ),
         );
+        let is_key = |name: &&str| node.sql("s", &format!("SELECT 1 FROM w USE INDEX ({name})")).is_ok();
+        let forced = Vec::from_iter(["a", "s", "p"].into_iter().filter(is_key)).join(", ");
+        let hint = if forced.is_empty() { forced } else { format!(" FORCE INDEX ({forced})") };
         rows(&mut node, "SET sql_mode = ''");
         rows(&mut node, &draw.wide_rows(0..70));
         draw.fill(&mut node, "t", 0..6);
@@ -279,6 +282,10 @@ fn no_rule_changes_an_answer() {
         }
         for _ in 0..150 {
             let query = if draw.below(3) == 0 { draw.of_two_tables() } else { draw.of_one_table() };
+            let mut query = query.replace(" FORCE INDEX (a, s, p)", &hint);
+            if !keys.contains("PRIMARY") {
+                query = query.replace(" w IGNORE INDEX (PRIMARY)", " w");
+            }
             let plain = answer(&mut node, &query, "off");
             assert_eq!(answer(&mut node, &query, "on"), plain, "seed {seed}: {query}");
             let plan = node.told("s", &format!("EXPLAIN FORMAT=TREE {query}"));

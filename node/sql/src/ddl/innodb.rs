@@ -1,0 +1,102 @@
+//! Definitions that Plait could store, but that MySQL and MariaDB both refuse.
+//!
+//! Only a statement that brings such a thing in is refused. A table that an older release has made, or its backup, may have it.
+
+use crate::ddl::refuse;
+use crate::parse::expression::mentions;
+use plait_store::op::Source;
+use plait_store::{Column, ColumnType, Error, IndexPart, Referential, TableDef};
+use std::mem::discriminant;
+
+const KEY_BYTES_MAX: u64 = 3072;
+
+pub fn admit(def: &TableDef) -> Result<(), Error> {
+    // MariaDB hashes a long unique key, and cuts a long key of one column.
+    let indexes = def.indexes.iter().filter(|it| !it.unique && !it.fulltext && it.parts.len() > 1);
+    let primary = def.primary_key();
+    if indexes.map(|it| &it.parts).chain([&primary]).any(|parts| string_bytes(def, parts) > KEY_BYTES_MAX) {
+        let message = format!("Specified key was too long; max key length is {KEY_BYTES_MAX} bytes");
+        return Err(refuse(1071, "42000", message));
+    }
+
+    if def.primary.iter().any(|at| def.columns[*at].generated.as_ref().is_some_and(|it| !it.stored)) {
+        let what = "Defining a virtual generated column as primary key";
+        return Err(refuse(3106, "HY000", format!("'{what}' is not supported for generated columns.")));
+    }
+    admit_cascades(def)
+}
+
+/// The greatest size of the strings in a key.
+fn string_bytes(def: &TableDef, parts: &[IndexPart]) -> u64 {
+    let bytes = |part: &IndexPart| {
+        let column = &def.columns[part.column];
+        let (length, width) = match column.kind {
+            _ if column.members.is_some() => (0, 0),
+            ColumnType::Text { chars_max } => (chars_max, column.collation.charset().bytes_max() as u64),
+            ColumnType::Bytes { bytes_max } => (bytes_max, 1),
+            _ => (0, 0),
+        };
+        u64::from(if part.prefix > 0 { part.prefix } else { length }) * width
+    };
+    parts.iter().map(bytes).sum()
+}
+
+/// InnoDB evaluates no CHECK and no STORED column in a cascade, so none may read a column that a cascade changes.
+fn admit_cascades(def: &TableDef) -> Result<(), Error> {
+    let changing = def.foreign.iter().filter(|key| {
+        key.on_delete == Referential::SetNull
+            || matches!(key.on_update, Referential::Cascade | Referential::SetNull)
+    });
+    for key in changing {
+        let read_by =
+            |text: &str| key.columns.iter().map(|at| &def.columns[*at].name).find(|it| mentions(text, it));
+
+        if let Some((check, column)) =
+            def.checks.iter().find_map(|it| Some((&it.name, read_by(&it.condition)?)))
+        {
+            let message = format!(
+                "Column '{column}' cannot be used in a check constraint '{check}': needed in a foreign key \
+                 constraint '{}' referential action.",
+                key.name
+            );
+            return Err(refuse(3823, "HY000", message));
+        }
+
+        let visible = def.visible().iter().filter_map(|column| column.generated.as_ref());
+        if let Some(column) = visible.filter(|it| it.stored).find_map(|it| read_by(&it.text)) {
+            let message = format!(
+                "Cannot add foreign key constraint: a STORED column reads '{column}', which it may change"
+            );
+            return Err(refuse(1215, "HY000", message));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses an ALTER with this ALGORITHM or LOCK, if it gives a column a type for which InnoDB copies the table.
+pub fn admit_without_copy(
+    manner: &str,
+    old: &TableDef,
+    new: &TableDef,
+    cells: &[Source],
+) -> Result<(), Error> {
+    let differs = |from: &Column, to: &Column| match (from.kind, to.kind) {
+        (ColumnType::Int { bits: a }, ColumnType::Int { bits: b }) => a != b,
+        (ColumnType::UInt { bits: a }, ColumnType::UInt { bits: b }) => a != b,
+        (
+            ColumnType::Text { .. } | ColumnType::Bytes { .. },
+            ColumnType::Text { .. } | ColumnType::Bytes { .. },
+        ) => false,
+        (from, to) => discriminant(&from) != discriminant(&to),
+    };
+    let is_copied =
+        |(cell, to): (&Source, &Column)| matches!(cell, Source::Column(at) if differs(&old.columns[*at], to));
+
+    if cells.iter().zip(&new.columns).any(is_copied) {
+        let message = format!(
+            "{manner} is not supported. Reason: Cannot change column type INPLACE. Try ALGORITHM=COPY."
+        );
+        return Err(refuse(1846, "0A000", message));
+    }
+    Ok(())
+}

@@ -1,0 +1,938 @@
+-- Corners of MySQL that Plait has, or refuses with error 1235. cases.sql explains the format.
+
+-- The name of a column is read in the connection's character set.
+SET NAMES latin1
+CREATE TABLE t AS SELECT 1 AS `é`
+SELECT HEX(CONVERT(column_name USING utf8mb4)) FROM information_schema.columns WHERE table_schema = 'v'
+
+-- A column can have a collation of sjis.
+CREATE TABLE t (s VARCHAR(5) COLLATE sjis_japanese_ci)
+
+-- The collation unicode_ci knows common letters.
+SELECT 'ß' = 'ss' COLLATE utf8mb4_unicode_ci, 'œ' = 'oe' COLLATE utf8mb4_unicode_ci, 'æ' = 'ae' COLLATE utf8mb4_unicode_ci, 'ø' = 'o' COLLATE utf8mb4_unicode_ci, 'ł' = 'l' COLLATE utf8mb4_unicode_ci, 'й' = 'и' COLLATE utf8mb4_unicode_ci, 'đ' = 'd' COLLATE utf8mb4_unicode_ci, 'ı' = 'i' COLLATE utf8mb4_unicode_ci
+
+-- All emoji are equal under unicode_ci and general_ci, but not under unicode_520_ci.
+SELECT '😀' = '🍣' COLLATE utf8mb4_unicode_ci, '😀' = '🍣' COLLATE utf8mb4_general_ci, '😀' = '🍣' COLLATE utf8mb4_unicode_520_ci
+
+-- The collation unicode_ci sorts punctuation as Unicode 4 does.
+CREATE TABLE t (s VARCHAR(5) COLLATE utf8mb4_unicode_ci)
+INSERT INTO t VALUES ('_'), ('-'), ('`'), ('^'), ('.'), ('@'), ('$'), ('+'), ('~'), ('1'), ('a'), ('€'), ('#'), ('!'), ('/')
+SELECT s FROM t ORDER BY s
+
+-- The collation unicode_520_ci sorts punctuation as Unicode 5.2 does.
+CREATE TABLE t (s VARCHAR(5) COLLATE utf8mb4_unicode_520_ci)
+INSERT INTO t VALUES ('_'), ('-'), ('`'), ('^'), ('.'), ('@'), ('$'), ('+'), ('~'), ('1'), ('a'), ('€'), ('#'), ('!'), ('/')
+SELECT s FROM t ORDER BY s
+
+-- The collations of languages have their own order.
+SELECT 'ch' > 'h' COLLATE utf8mb4_czech_ci, 'ä' = 'ae' COLLATE utf8mb4_german2_ci, 'å' > 'z' COLLATE utf8mb4_swedish_ci, 'ñ' > 'nz' COLLATE utf8mb4_spanish_ci, 'I' = 'ı' COLLATE utf8mb4_turkish_ci
+
+-- Comparisons ignore trailing spaces, except for bytes.
+SELECT 'a' = 'a ', 'a' COLLATE utf8mb4_bin = 'a ', BINARY 'a' = 'a '
+
+-- A foreign key between two collations is refused.
+CREATE TABLE p (s VARCHAR(5) COLLATE utf8mb4_bin PRIMARY KEY)
+CREATE TABLE c (s VARCHAR(5) COLLATE utf8mb4_general_ci, FOREIGN KEY (s) REFERENCES p (s))
+
+-- A regular expression has back-references.
+SELECT 'aa' REGEXP '(a)\\1', 'ab' REGEXP '(a)\\1'
+
+-- A regular expression looks ahead.
+SELECT 'ab' REGEXP 'a(?=b)', 'ab' REGEXP 'a(?!b)'
+
+-- A regular expression looks behind.
+SELECT REGEXP_SUBSTR('id=12', '(?<==)[0-9]+')
+
+-- ALTER turns a BIT into a BLOB.
+CREATE TABLE t (b BIT(8))
+INSERT INTO t VALUES (65)
+ALTER TABLE t MODIFY b BLOB
+SELECT HEX(b) FROM t
+
+-- ALTER gives the nearest value to a number that does not fit, without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (a INT, b INT, c DOUBLE, d BIGINT UNSIGNED, e DECIMAL(9,2))
+INSERT INTO t VALUES (300, -5, 1e30, 18446744073709551615, 12345.67)
+ALTER TABLE t MODIFY a TINYINT, MODIFY b INT UNSIGNED, MODIFY c INT, MODIFY d BIGINT, MODIFY e DECIMAL(3,1)
+SELECT * FROM t
+
+-- ALTER fits a number into a YEAR, a BIT and a TIME without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (a INT, b INT, c INT)
+INSERT INTO t VALUES (3000, 300, 99999999)
+ALTER TABLE t MODIFY a YEAR, MODIFY b BIT(4), MODIFY c TIME
+SELECT a, b + 0, c FROM t
+
+-- ROUND with a column as its second argument keeps the scale of the first.
+CREATE TABLE t (d DECIMAL(10,4), n INT)
+INSERT INTO t VALUES (1.2345, 2), (1.2345, 0), (15.5, -1), (1.2345, 6)
+SELECT ROUND(d, n), TRUNCATE(d, n), ROUND(1.2345, n), ROUND(15, n), ROUND(1.2345e0, n) FROM t ORDER BY n
+
+-- A DOUBLE(8,2) equals a decimal, but not its text.
+CREATE TABLE t (x DOUBLE(8,2))
+INSERT INTO t VALUES (1.14)
+SELECT x = 1.14, x * 3 = 3.42, x IN (1.14), x IN (SELECT 1.14), x = 1.14e0, x = '1.14' FROM t
+
+-- FORMAT knows other locales.
+SELECT FORMAT(1234567.891, 2, 'fr_FR'), FORMAT(1234567.891, 2, 'en_IN'), FORMAT(1234567.891, 2, 'es_ES')
+
+-- FORMAT knows German and British numbers.
+SELECT FORMAT(1234567.891, 2, 'de_DE'), FORMAT(1234567.891, 2, 'en_GB')
+
+-- FORMAT takes an unknown locale as American.
+SELECT FORMAT(1234567.891, 2, 'xx_XX')
+
+-- RAND with a seed gives a fixed sequence.
+SELECT RAND(1), RAND(42)
+
+-- JSON keeps the greatest unsigned integer.
+SELECT JSON_EXTRACT('[18446744073709551615]', '$[0]'), JSON_ARRAY(18446744073709551615)
+
+-- JSON values of different types differ.
+SELECT JSON_EXTRACT('[1]', '$[0]') = JSON_EXTRACT('[true]', '$[0]'), JSON_EXTRACT('[1]', '$[0]') = JSON_EXTRACT('["1"]', '$[0]')
+
+-- A document that is nested 101 deep is refused.
+CREATE TABLE t (j JSON)
+INSERT INTO t VALUES (CONCAT(REPEAT('[', 101), REPEAT(']', 101)))
+
+-- A JSON string equals its text without quotes.
+SELECT JSON_EXTRACT('["a"]', '$[0]') = 'a', JSON_EXTRACT('["null"]', '$[0]') = 'null'
+
+-- NULLIF compares a JSON string with a text.
+SELECT NULLIF(JSON_EXTRACT('["a"]', '$[0]'), 'a')
+
+-- BETWEEN, CASE and FIELD take a JSON number as a number.
+SELECT JSON_EXTRACT('[10]', '$[0]') BETWEEN 9 AND 11, CASE JSON_EXTRACT('[10]', '$[0]') WHEN 10 THEN 1 ELSE 0 END, FIELD(JSON_EXTRACT('[10]', '$[0]'), 9, 10)
+
+-- BETWEEN, CASE and FIELD take a JSON string with its quotes.
+SELECT JSON_EXTRACT('["b"]', '$[0]') BETWEEN 'a' AND 'c', CASE JSON_EXTRACT('["b"]', '$[0]') WHEN 'b' THEN 1 ELSE 0 END, FIELD(JSON_EXTRACT('["b"]', '$[0]'), 'b', '"b"')
+
+-- The greatest TIME is 838:59:59.
+SELECT CAST('900:00:00' AS TIME), SEC_TO_TIME(9999999)
+
+-- A text plus an INTERVAL is a text.
+SELECT '2026-01-01' + INTERVAL 1 DAY, ('2026-01-01' + INTERVAL 1 DAY) + 0
+
+-- GROUP_CONCAT is cut at group_concat_max_len.
+SET group_concat_max_len = 10
+SELECT GROUP_CONCAT(s) FROM (SELECT REPEAT('a', 20) AS s) t
+
+-- JSON_OBJECT keeps the digits of a decimal.
+SELECT JSON_OBJECT('price', 19.90)
+
+-- JSON_ARRAY keeps all digits of a DECIMAL column.
+CREATE TABLE t (d DECIMAL(22,2))
+INSERT INTO t VALUES (12345678901234567890.12)
+SELECT JSON_ARRAY(d) FROM t
+
+-- JSON_ARRAYAGG keeps the digits of a decimal.
+CREATE TABLE t (d DECIMAL(6,2))
+INSERT INTO t VALUES (20)
+SELECT JSON_ARRAYAGG(d) FROM t
+
+-- JSON_SET stores the digits of a decimal.
+CREATE TABLE t (j JSON)
+INSERT INTO t VALUES ('{}')
+UPDATE t SET j = JSON_SET(j, '$.p', 19.90)
+SELECT j, JSON_EXTRACT(j, '$.p') FROM t
+
+-- A text of two digits is compared with a YEAR as a year.
+CREATE TABLE t (y YEAR)
+INSERT INTO t VALUES (2024)
+SELECT COUNT(*) FROM t WHERE y = '24'
+
+-- A text is compared with a BIT as a number.
+CREATE TABLE t (b BIT(1), c BIT(8))
+INSERT INTO t VALUES (1, 49)
+SELECT b = '1', c = '1', c = '49' FROM t
+SELECT COUNT(*) FROM t WHERE b = '1'
+
+-- Dates may have other separators and no leading zeros.
+SELECT CAST('2026/1/2' AS DATE), CAST('26.01.02' AS DATE), CAST('2026-1-2 3:4:5' AS DATETIME), CAST('20260102030405' AS DATETIME), CAST('260102' AS DATE), CAST('2026-01-02T03:04' AS DATETIME), CAST('2026-01-02 03' AS DATETIME), CAST(' 2026-01-02' AS DATE)
+
+-- A cast passes over what follows a date.
+SELECT CAST('2026-01-02x' AS DATE), CAST('2026-01-02 03:04:05 UTC' AS DATETIME), CAST('2026-01-02T03:04:05Z' AS DATETIME), CAST('2026-01-02 03:04:05 PM' AS DATETIME), DATE('2026-01-02T03:04:05.678Z')
+
+-- A DATETIME refuses a text that ends with Z.
+CREATE TABLE t (d DATETIME)
+INSERT INTO t VALUES ('2026-01-02T03:04:05.000Z')
+
+-- A cast gives NULL for an incomplete or impossible date.
+SELECT CAST('2026-01' AS DATE), CAST('2026' AS DATE), CAST('2026-02-30' AS DATE), CAST('2026-01-02 25:00:00' AS DATETIME), CAST('01/02/2026' AS DATE), CAST('' AS DATE), CAST('2026-01-02 23:59:60' AS DATETIME)
+
+-- Times may be short or have days.
+SELECT CAST('1:2' AS TIME), CAST('12' AS TIME), CAST('1 2:3' AS TIME), CAST('1234' AS TIME), CAST('-1:2:3' AS TIME), CAST('10:61:00' AS TIME), CAST('10:20 PM' AS TIME)
+
+-- A text without digits is no time.
+SELECT CAST('abc' AS TIME), CAST('' AS TIME)
+
+-- A time's text is read as a date.
+SELECT CAST('10:11:12' AS DATE), YEAR('10:11:12'), CAST('10:20:30' AS DATETIME)
+
+-- A date may have a year of one or three digits.
+SELECT CAST('1-2-3' AS DATE), CAST('123-4-5' AS DATE)
+
+-- A date of digits may have an odd length.
+SELECT CAST('2601021' AS DATETIME), CAST('2601020304' AS DATETIME), CAST('26012' AS DATE)
+
+-- A text made from a view's ZEROFILL column has the zeros.
+CREATE TABLE t (n INT(5) ZEROFILL)
+INSERT INTO t VALUES (42)
+CREATE VIEW w AS SELECT n FROM t
+SELECT n, CONCAT('#', n), LENGTH(n) FROM w
+
+-- A text made from a derived table's ZEROFILL column has the zeros.
+CREATE TABLE t (n INT(5) ZEROFILL)
+INSERT INTO t VALUES (42)
+SELECT n, CONCAT('#', n) FROM (SELECT n FROM t GROUP BY n) w
+
+-- An ENUM's empty member has its own number.
+CREATE TABLE t (e ENUM('a', '', 'b'))
+INSERT INTO t VALUES ('')
+SELECT e + 0 FROM t
+
+-- The functions of the session are system constants.
+SELECT COERCIBILITY(USER()), COERCIBILITY(DATABASE()), COERCIBILITY(VERSION()), COERCIBILITY(@@sql_mode)
+
+-- AES_ENCRYPT and AES_DECRYPT undo each other.
+SELECT HEX(AES_ENCRYPT('a', 'k')), CAST(AES_DECRYPT(AES_ENCRYPT('a', 'k'), 'k') AS CHAR)
+
+-- COMPRESS and UNCOMPRESS undo each other.
+SELECT CAST(UNCOMPRESS(COMPRESS('abc')) AS CHAR)
+
+-- UNCOMPRESSED_LENGTH of nothing is 0.
+SELECT UNCOMPRESSED_LENGTH('')
+
+-- RANDOM_BYTES gives as many bytes as it is asked for.
+SELECT LENGTH(RANDOM_BYTES(4))
+
+-- BENCHMARK gives 0.
+SELECT BENCHMARK(1, 1)
+
+-- UUID_SHORT is positive.
+SELECT UUID_SHORT() > 0
+
+-- WEIGHT_STRING gives a text's weights.
+SELECT HEX(WEIGHT_STRING('a'))
+
+-- WEIGHT_STRING pads to a length.
+SELECT HEX(WEIGHT_STRING('a' AS CHAR(2)))
+
+-- EXTRACTVALUE reads XML.
+SELECT EXTRACTVALUE('<a>b</a>', '/a')
+
+-- UPDATEXML changes XML.
+SELECT UPDATEXML('<a>b</a>', '/a', '<c/>')
+
+-- A point has coordinates.
+SELECT ST_X(POINT(1, 2)), ST_ASTEXT(ST_GEOMFROMTEXT('POINT(1 2)'))
+
+-- ST_DISTANCE_SPHERE measures between points.
+SELECT ROUND(ST_DISTANCE_SPHERE(POINT(0, 0), POINT(0, 1)))
+
+-- A chosen id of 2^63 moves AUTO_INCREMENT.
+CREATE TABLE t (id BIGINT UNSIGNED AUTO_INCREMENT PRIMARY KEY)
+INSERT INTO t VALUES (9223372036854775808)
+INSERT INTO t VALUES (NULL)
+SELECT COUNT(*) FROM t WHERE id >= 9223372036854775808
+
+-- A column that becomes AUTO_INCREMENT gets ids for NULL and 0.
+CREATE TABLE t (k INT PRIMARY KEY, id INT)
+INSERT INTO t VALUES (1, NULL), (2, 0), (3, 7), (4, NULL)
+ALTER TABLE t MODIFY id INT AUTO_INCREMENT, ADD KEY (id)
+SELECT id FROM t ORDER BY k
+
+-- A column that becomes AUTO_INCREMENT keeps its zeros under NO_AUTO_VALUE_ON_ZERO.
+SET sql_mode = 'NO_AUTO_VALUE_ON_ZERO'
+CREATE TABLE t (id INT PRIMARY KEY)
+INSERT INTO t VALUES (0), (5)
+ALTER TABLE t MODIFY id INT AUTO_INCREMENT
+SELECT id FROM t ORDER BY id
+
+-- AUTO_INCREMENT can't be lowered below the rows.
+CREATE TABLE t (id INT AUTO_INCREMENT PRIMARY KEY)
+INSERT INTO t VALUES (50)
+ALTER TABLE t AUTO_INCREMENT = 1
+INSERT INTO t VALUES (NULL)
+SELECT MIN(id) FROM t
+
+-- A user variable counts the rows of a query.
+CREATE TABLE t (n INT PRIMARY KEY)
+INSERT INTO t VALUES (5), (6), (7)
+SELECT @r := @r + 1, n FROM t, (SELECT @r := 0) i ORDER BY n
+
+-- User variables rank the rows of each group.
+CREATE TABLE t (g VARCHAR(3), n INT, PRIMARY KEY (g, n))
+INSERT INTO t VALUES ('a', 1), ('a', 2), ('b', 1)
+SET @r = 0, @g = ''
+SELECT @r := IF(@g = g, @r + 1, 1), @g := g FROM t ORDER BY g, n
+
+-- A user variable sums decimals after it began as an integer.
+CREATE TABLE t (id INT PRIMARY KEY, d DECIMAL(5,2))
+INSERT INTO t VALUES (1, 1.25), (2, 2.50)
+SET @s = 0
+SELECT @s := @s + d FROM t ORDER BY id
+
+-- A user variable is assigned after the rows are sorted.
+CREATE TABLE t (id INT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (1, 30), (2, 10), (3, 20)
+SET @r = 0
+SELECT @r := @r + 1, n FROM t ORDER BY n
+
+-- A new user variable is read after its assignment.
+SELECT @b := 1.5, @b, @b + 1
+
+-- A user variable numbers the rows of an UPDATE.
+CREATE TABLE t (id INT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (1, 30), (2, 10), (3, 20)
+SET @r = 0
+UPDATE t SET n = (@r := @r + 1) ORDER BY n
+SELECT n FROM t ORDER BY id
+
+-- UPDATE IGNORE of several tables skips only the row with a duplicate.
+CREATE TABLE t (id INT PRIMARY KEY, n INT UNIQUE)
+CREATE TABLE u (id INT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (1, 1), (2, 2)
+INSERT INTO u VALUES (1, 0), (2, 0)
+UPDATE IGNORE t JOIN u USING (id) SET t.n = 2, u.n = 5
+SELECT t.n, u.n FROM t JOIN u USING (id) ORDER BY id
+
+-- A stored function in a select list is called once for each row.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1), (2), (3)
+CREATE FUNCTION f(n INT) RETURNS INT NO SQL BEGIN SET @c = @c + 1; RETURN n; END
+SET @c = 0
+SELECT f(n) FROM t ORDER BY n
+SELECT @c
+
+-- A stored function is called only for the rows within a LIMIT.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1), (2), (3)
+CREATE FUNCTION f(n INT) RETURNS INT DETERMINISTIC BEGIN SET @c = @c + 1; RETURN n; END
+SET @c = 0
+SELECT f(n) FROM t ORDER BY n DESC LIMIT 1
+SELECT @c
+
+-- A view with groups can't be updated.
+CREATE TABLE t (n INT)
+CREATE VIEW w AS SELECT n FROM t GROUP BY n
+UPDATE w SET n = 2
+
+-- A FULLTEXT index leaves out stopwords and short words.
+CREATE TABLE t (s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES ('the cat is about'), ('a dog')
+SELECT COUNT(*) FROM t WHERE MATCH (s) AGAINST ('the about is')
+SELECT COUNT(*) FROM t WHERE MATCH (s) AGAINST ('cat')
+
+-- MATCH gives a relevance.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'cat cat dog'), (2, 'dog'), (3, 'bird')
+SELECT ROUND(MATCH (s) AGAINST ('cat dog') * 1000) FROM t ORDER BY id
+
+-- A CHECK can't use the clock.
+CREATE TABLE t (d DATETIME, CHECK (d < NOW()))
+
+-- A STORED column can't use the session.
+CREATE TABLE t (n INT, s VARCHAR(99) AS (USER()) STORED)
+
+-- A VIRTUAL column follows a cascade.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, g INT AS (p + 1) VIRTUAL, FOREIGN KEY (p) REFERENCES p (id) ON UPDATE CASCADE)
+INSERT INTO p VALUES (1)
+INSERT INTO c (p) VALUES (1)
+UPDATE p SET id = 9
+SELECT p, g FROM c
+
+-- A column with a CHECK can be dropped.
+CREATE TABLE t (a INT, b INT CHECK (b > 0))
+ALTER TABLE t DROP b
+
+-- A generated column refuses a value.
+CREATE TABLE t (n INT, g INT AS (n + 1))
+INSERT INTO t VALUES (1, 7)
+
+-- An index on a negation refuses the least integer.
+CREATE TABLE t (a INT, g INT AS (-a), KEY (g))
+INSERT INTO t (a) VALUES (-2147483648)
+SELECT a FROM t
+
+-- A DESC index is shown as descending.
+CREATE TABLE t (a INT, KEY k (a DESC))
+SELECT collation FROM information_schema.statistics WHERE table_schema = 'v'
+
+-- A CREATE TABLE with a query that fails leaves no table.
+CREATE PROCEDURE p() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; CREATE TABLE t (n INT PRIMARY KEY) SELECT 1 AS n UNION ALL SELECT 1; END
+CALL p()
+SHOW TABLES
+
+-- A geometry column refuses other bytes.
+CREATE TABLE t (g GEOMETRY)
+INSERT INTO t VALUES ('abc')
+
+-- A POINT column refuses a line.
+CREATE TABLE t (g POINT)
+INSERT INTO t VALUES (x'000000000102000000020000000000000000000000000000000000000000000000000000F03F000000000000F03F')
+
+-- A SPATIAL index refuses an integer.
+CREATE TABLE t (n INT NOT NULL, SPATIAL KEY (n))
+
+-- CHECK TABLE says OK.
+CREATE TABLE t (n INT)
+CHECK TABLE t
+
+-- FLUSH TABLES commits.
+CREATE TABLE t (n INT)
+BEGIN
+INSERT INTO t VALUES (1)
+FLUSH TABLES
+ROLLBACK
+SELECT n FROM t
+
+-- The literals of a generated column ignore the collation of the session that defined it.
+SET NAMES utf8mb4 COLLATE utf8mb4_bin
+CREATE TABLE t (n INT, g INT AS (IF(n, 'a', 'b') = 'A') STORED)
+INSERT INTO t (n) VALUES (1)
+SELECT g FROM t
+
+-- A VIRTUAL column and a view follow the reader's time zone.
+CREATE TABLE t (ts TIMESTAMP NULL, d DATE AS (DATE(ts)) VIRTUAL)
+CREATE VIEW w AS SELECT DATE(ts) AS d FROM t
+INSERT INTO t (ts) VALUES ('2026-01-01 23:00:00')
+SET time_zone = '+05:00'
+SELECT t.d, w.d FROM t, w
+
+-- A unique index on a VIRTUAL column follows its writer's time zone.
+CREATE TABLE t (ts TIMESTAMP NULL, d DATE AS (DATE(ts)) VIRTUAL, UNIQUE (d))
+SET time_zone = '+05:00'
+INSERT INTO t (ts) VALUES ('2026-01-02 01:00:00'), ('2026-01-02 12:00:00')
+
+-- A default follows the writer's time zone.
+CREATE TABLE t (n INT, d DATETIME DEFAULT (FROM_UNIXTIME(n)))
+SET time_zone = '+05:00'
+INSERT INTO t (n) VALUES (0)
+SELECT d FROM t
+
+-- A view keeps the meaning that two bars had.
+SET sql_mode = 'PIPES_AS_CONCAT'
+CREATE VIEW w AS SELECT 'a' || 'b' AS s
+SET sql_mode = ''
+SELECT s FROM w
+
+-- A view's star keeps its columns.
+CREATE TABLE t (a INT)
+INSERT INTO t VALUES (1)
+CREATE VIEW w AS SELECT * FROM t
+ALTER TABLE t ADD b INT
+SELECT * FROM w
+
+-- A function keeps the collation of its literals.
+SET NAMES utf8mb4 COLLATE utf8mb4_bin
+CREATE FUNCTION f() RETURNS INT DETERMINISTIC RETURN 'a' = 'A'
+SET NAMES utf8mb4 COLLATE utf8mb4_general_ci
+SELECT f()
+
+-- A view keeps the collation of its literals.
+SET NAMES utf8mb4 COLLATE utf8mb4_bin
+CREATE VIEW w AS SELECT 'a' = 'A' AS n
+SET NAMES utf8mb4 COLLATE utf8mb4_general_ci
+SELECT n FROM w
+
+-- A statement keeps its rows if a function's handler takes its error.
+CREATE TABLE t (n INT PRIMARY KEY)
+CREATE FUNCTION f() RETURNS INT DETERMINISTIC BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO t VALUES (1), (1); RETURN 1; END
+SELECT f()
+SELECT COUNT(*) FROM t
+
+-- SQLWARNING takes a SELECT INTO that finds no row.
+CREATE PROCEDURE p() BEGIN DECLARE n INT; DECLARE CONTINUE HANDLER FOR SQLWARNING SET @h = 1; SELECT 1 INTO n FROM DUAL WHERE 0; END
+CALL p()
+SELECT @h
+
+-- A variable whose SET has failed is NULL.
+CREATE PROCEDURE p() BEGIN DECLARE n INT DEFAULT 5; DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; SET n = (SELECT 1 UNION SELECT 2); SET @n = n; END
+CALL p()
+SELECT @n
+
+-- A variable whose SET was out of range is NULL.
+CREATE PROCEDURE p() BEGIN DECLARE n TINYINT DEFAULT 5; DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; SET n = 1000; SET @n = n; END
+CALL p()
+SELECT @n
+
+-- A handler takes a SIGNAL with any state.
+CREATE PROCEDURE p() BEGIN DECLARE CONTINUE HANDLER FOR SQLSTATE '99001' SET @h = 1; SIGNAL SQLSTATE '99001'; END
+CALL p()
+SELECT @h
+
+-- A SIGNAL of class 01 is a warning.
+SIGNAL SQLSTATE '01234'
+SELECT @@warning_count
+
+-- A temporary table can't have a foreign key.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TEMPORARY TABLE c (p INT, FOREIGN KEY (p) REFERENCES p (id))
+
+-- Without innodb_strict_mode a wrong option is passed over.
+SET innodb_strict_mode = 0
+CREATE TABLE t (n INT) KEY_BLOCK_SIZE = 3
+
+-- A session reads the variables that it has set.
+SET unique_checks = 0, sql_log_bin = 0, sort_buffer_size = 1048576
+SELECT @@unique_checks + 0, @@sql_log_bin + 0, @@sort_buffer_size
+
+-- A session can't set max_connections.
+SET max_connections = 10
+
+-- The variable div_precision_increment gives a quotient's digits.
+SET div_precision_increment = 8
+SELECT 1 / 3
+
+-- The variable lc_time_names gives the names of months.
+SET lc_time_names = 'de_DE'
+SELECT MONTHNAME('2026-03-01')
+
+-- The variable sql_select_limit limits a query.
+SET sql_select_limit = 1
+SELECT 1 UNION SELECT 2 ORDER BY 1
+
+-- The variable sql_safe_updates refuses a DELETE without a key.
+CREATE TABLE t (n INT)
+SET sql_safe_updates = 1
+DELETE FROM t
+
+-- The variable default_week_format gives the mode of WEEK.
+SET default_week_format = 3
+SELECT WEEK('2027-01-01')
+
+-- The variable max_sort_length can be set.
+SET max_sort_length = 2048
+SELECT @@max_sort_length
+
+-- SLEEP can stand in a query on a table.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1)
+SELECT SLEEP(0) FROM t
+
+-- A prepared definition keeps its database after USE.
+PREPARE s FROM 'CREATE TABLE t (n INT)'
+USE information_schema
+EXECUTE s
+SHOW TABLES FROM v
+
+-- A comment with an old version is executed, and one with a future version is not.
+SELECT 1 /*!50000 + 1 */ /*!99999 + 10 */
+
+-- A CALL leaves the warnings of its last statement.
+CREATE TABLE t (n INT)
+CREATE PROCEDURE p() BEGIN DO 'x' + 1; INSERT INTO t VALUES (1); END
+CALL p()
+SELECT @@warning_count
+
+-- INSERT SELECT sets FOUND_ROWS.
+CREATE TABLE t (n INT)
+INSERT INTO t SELECT 1 UNION SELECT 2
+SELECT FOUND_ROWS()
+
+-- LOCK TABLES refuses a table that is not locked.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+LOCK TABLES t WRITE
+SELECT * FROM u
+
+-- LOCK TABLES READ refuses a write.
+CREATE TABLE t (n INT)
+LOCK TABLES t READ
+INSERT INTO t VALUES (1)
+
+-- A cascade fires no trigger.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE)
+CREATE TRIGGER g AFTER DELETE ON c FOR EACH ROW SET @c = 1
+INSERT INTO p VALUES (1)
+INSERT INTO c VALUES (1)
+DELETE FROM p
+SELECT @c, COUNT(*) FROM c
+
+-- ALTER converts a TIMESTAMP in the session's time zone.
+CREATE TABLE t (ts TIMESTAMP NULL)
+INSERT INTO t VALUES ('2026-01-01 00:00:00')
+SET time_zone = '+05:00'
+ALTER TABLE t MODIFY ts DATETIME
+SELECT ts FROM t
+
+-- ALTER computes a generated column again when its base changes.
+CREATE TABLE t (d DECIMAL(4,2), g DECIMAL(6,2) AS (d * 2) STORED)
+INSERT INTO t (d) VALUES (1.26)
+ALTER TABLE t MODIFY d DECIMAL(4,1)
+SELECT d, g FROM t
+
+-- A row that an index leaves out raises no error.
+CREATE TABLE t (id INT PRIMARY KEY, s VARCHAR(5))
+INSERT INTO t VALUES (1, '1'), (2, 'x')
+UPDATE t SET s = '2' WHERE s = 1 AND id = 1
+SELECT s FROM t ORDER BY id
+
+-- A latin1 column refuses other characters.
+CREATE TABLE t (s VARCHAR(5) CHARACTER SET latin1)
+INSERT INTO t VALUES ('é')
+SELECT HEX(s), LENGTH(s), MD5(s) FROM t
+INSERT INTO t VALUES ('я')
+
+-- The database mysql can get a table.
+CREATE TABLE mysql.plait_case (n INT)
+DROP TABLE mysql.plait_case
+
+-- The database performance_schema has tables.
+SELECT COUNT(*) >= 0 FROM performance_schema.threads
+
+-- The database sys has a version.
+SELECT COUNT(*) FROM sys.version
+
+-- The database mysql has a table of time zones.
+SELECT COUNT(*) >= 0 FROM mysql.time_zone_name
+
+-- An event can be created.
+CREATE EVENT e ON SCHEDULE EVERY 1 DAY STARTS '2037-01-01' DO SET @a = 1
+SELECT event_name FROM information_schema.events WHERE event_schema = 'v'
+
+-- A table can have partitions.
+CREATE TABLE t (n INT) PARTITION BY HASH (n) PARTITIONS 2
+INSERT INTO t VALUES (1), (2)
+SELECT n FROM t PARTITION (p0)
+
+-- An INVISIBLE column is left out of a star.
+CREATE TABLE t (a INT, b INT INVISIBLE)
+INSERT INTO t VALUES (1)
+SELECT * FROM t
+
+-- A view can have a CHECK OPTION.
+CREATE TABLE t (n INT)
+CREATE VIEW w AS SELECT n FROM t WHERE n > 0 WITH CHECK OPTION
+
+-- A primary key can be descending.
+CREATE TABLE t (n INT, PRIMARY KEY (n DESC))
+SELECT collation FROM information_schema.statistics WHERE table_schema = 'v'
+
+-- FULL OUTER JOIN is refused.
+SELECT * FROM (SELECT 1 AS a) t FULL OUTER JOIN (SELECT 1 AS a) u ON t.a = u.a
+
+-- JSON_TABLE gives rows.
+SELECT n FROM JSON_TABLE('[1, 2]', '$[*]' COLUMNS (n INT PATH '$')) j ORDER BY n
+
+-- ROLLUP takes one key twice.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1)
+SELECT COUNT(*) FROM t GROUP BY n, n WITH ROLLUP
+
+-- MATCH can expand its query.
+CREATE TABLE t (s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES ('cat dog'), ('dog'), ('bird')
+SELECT COUNT(*) FROM t WHERE MATCH (s) AGAINST ('cat' WITH QUERY EXPANSION)
+
+-- HANDLER reads a row.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1)
+HANDLER t OPEN
+HANDLER t READ FIRST
+
+-- An XA transaction commits.
+XA START 'a'
+XA END 'a'
+XA COMMIT 'a' ONE PHASE
+
+-- GET DIAGNOSTICS gives the number of an error.
+CREATE PROCEDURE p() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION GET DIAGNOSTICS CONDITION 1 @e = MYSQL_ERRNO; SIGNAL SQLSTATE '45000'; END
+CALL p()
+SELECT @e
+
+-- NO_BACKSLASH_ESCAPES keeps a backslash.
+SET sql_mode = 'NO_BACKSLASH_ESCAPES'
+SELECT LENGTH('a\n')
+
+-- HIGH_NOT_PRECEDENCE binds NOT tightly.
+SET sql_mode = 'HIGH_NOT_PRECEDENCE'
+SELECT NOT 1 BETWEEN -5 AND 5
+
+-- PAD_CHAR_TO_FULL_LENGTH keeps the spaces of a CHAR.
+SET sql_mode = 'PAD_CHAR_TO_FULL_LENGTH'
+CREATE TABLE t (s CHAR(3))
+INSERT INTO t VALUES ('a')
+SELECT LENGTH(s) FROM t
+
+-- A named parameter is refused.
+SELECT :name
+
+-- A cascade of more than 15 levels is refused.
+CREATE TABLE t (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES t (id) ON DELETE CASCADE)
+INSERT INTO t WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r WHERE n < 20) SELECT n, NULLIF(n - 1, 0) FROM r
+DELETE FROM t WHERE id = 1
+
+-- A quotient keeps hidden digits in a product and a cast.
+SELECT 1/3*3, 2/3 + 2/3, CAST(1/3 AS DECIMAL(12,10)), 1/3 + 0e0
+
+-- BETWEEN compares numbers of two digits with a YEAR as years.
+CREATE TABLE t (y YEAR)
+INSERT INTO t VALUES (2024)
+SELECT y = 24, y BETWEEN 20 AND 30 FROM t
+
+-- IN and CASE compare all bits of a DOUBLE(8,2).
+CREATE TABLE t (x DOUBLE(8,2))
+INSERT INTO t VALUES (1.14)
+SELECT x IN (1.14, 2), CASE x WHEN 1.14 THEN 1 ELSE 0 END FROM t
+SELECT x * 3 AS y FROM t GROUP BY y
+
+-- ROUND with a column as its second argument takes a quotient, a sum and an integer.
+CREATE TABLE t (d DECIMAL(10,4), i INT, n INT)
+INSERT INTO t VALUES (1.2345, 7, 2), (2.5, 8, 6)
+SELECT ROUND(d / 3, n), ROUND(i, n), ROUND(d * d, n), ROUND(i / 3, n), CONCAT(ROUND(d, n)) FROM t ORDER BY n
+
+-- A ZEROFILL column keeps its zeros through a view with a join, but not through a UNION.
+CREATE TABLE t (n INT(5) ZEROFILL)
+INSERT INTO t VALUES (42)
+CREATE VIEW w AS SELECT DISTINCT a.n FROM t a JOIN t b
+CREATE VIEW x AS SELECT n FROM t UNION SELECT n FROM t
+SELECT CONCAT('#', n), CAST(n AS CHAR), n LIKE '000%' FROM w
+SELECT CONCAT('#', n) FROM x
+
+-- UPDATE IGNORE of several tables skips a row of its second table.
+CREATE TABLE t (id INT PRIMARY KEY, n INT)
+CREATE TABLE u (id INT PRIMARY KEY, n INT UNIQUE)
+INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)
+INSERT INTO u VALUES (1, 1), (2, 2), (3, 3)
+UPDATE IGNORE t STRAIGHT_JOIN u USING (id) SET t.n = 5, u.n = u.n + 1
+SELECT t.n, u.n FROM t JOIN u USING (id) ORDER BY id
+
+-- A statement keeps its rows if a trigger's handler takes its error.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT PRIMARY KEY)
+CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO u VALUES (1), (1); END
+INSERT INTO t VALUES (1)
+SELECT COUNT(*) FROM u
+
+-- A SELECT that fails is followed by FOUND_ROWS.
+CREATE TABLE t (n BIGINT PRIMARY KEY)
+INSERT INTO t VALUES (1), (2), (3)
+CREATE PROCEDURE p() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; SELECT 1 INTO @a; SELECT n INTO @a FROM t; SET @f = FOUND_ROWS(); END
+CALL p()
+SELECT @f
+
+-- A DATE takes the text of a date-time.
+CREATE TABLE t (d DATE)
+INSERT INTO t VALUES ('2026-01-02 03:04:05'), ('2026-01-03T03:04:05')
+SELECT d FROM t ORDER BY d
+
+-- A DATETIME is compared with a text that ends with Z.
+CREATE TABLE t (d DATETIME)
+INSERT INTO t VALUES ('2026-01-02 03:04:05')
+SELECT COUNT(*) FROM t WHERE d >= '2026-01-02T03:04:05.000Z'
+
+-- A TIME refuses the text of a date.
+CREATE TABLE t (d TIME)
+INSERT INTO t VALUES ('2026-01-02')
+SELECT d FROM t
+
+-- Bad dates are zero without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (n INT, d DATETIME)
+INSERT INTO t VALUES (1, 'x'), (2, '2026-13-01'), (3, '2026-01-02 x'), (4, '2026-01'), (5, ''), (6, '2026-01-02 03:04:05Z')
+SELECT d FROM t ORDER BY n
+
+-- A decimal that is rounded in a stored program leaves a note.
+CREATE TABLE t (d DECIMAL(4,1))
+CREATE PROCEDURE p() INSERT INTO t VALUES (1.25)
+CALL p()
+SELECT @@warning_count
+
+-- Each part of an index shows its direction.
+CREATE TABLE t (a INT, b INT, KEY k (a, b DESC))
+SELECT collation FROM information_schema.statistics WHERE table_schema = 'v' ORDER BY seq_in_index
+
+-- A foreign key's implicit index goes when an equivalent one is added.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, CONSTRAINT f FOREIGN KEY (p) REFERENCES p (id))
+CREATE INDEX k ON c (p)
+SELECT index_name FROM information_schema.statistics WHERE table_schema = 'v' AND table_name = 'c' ORDER BY 1
+
+-- A foreign key's implicit index goes when a longer one is added.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, n INT)
+ALTER TABLE c ADD CONSTRAINT f FOREIGN KEY (p) REFERENCES p (id)
+ALTER TABLE c ADD UNIQUE k (p, n)
+SELECT DISTINCT index_name FROM information_schema.statistics WHERE table_schema = 'v' AND table_name = 'c' ORDER BY 1
+
+-- ALTER refuses a DATETIME beyond the range of a TIMESTAMP.
+CREATE TABLE t (d DATETIME)
+INSERT INTO t VALUES ('2050-01-01 00:00:00')
+ALTER TABLE t MODIFY d TIMESTAMP NULL
+
+-- A simple view can be updated.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1)
+CREATE VIEW w AS SELECT n FROM t
+UPDATE w SET n = 2
+SELECT n FROM t
+
+-- A simple view takes an INSERT.
+CREATE TABLE t (n INT)
+CREATE VIEW w AS SELECT n FROM t
+INSERT INTO w VALUES (1)
+SELECT n FROM t
+
+-- A simple view takes a DELETE.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1)
+CREATE VIEW w AS SELECT n FROM t
+DELETE FROM w
+SELECT COUNT(*) FROM t
+
+-- A column can be latin2 or cp1251.
+CREATE TABLE t (s VARCHAR(5) CHARACTER SET latin2, c VARCHAR(5) CHARACTER SET cp1251)
+INSERT INTO t VALUES ('ř', 'я')
+SELECT HEX(s), HEX(c) FROM t
+
+-- SET NAMES takes cp1251.
+SET NAMES cp1251
+SELECT @@character_set_client
+
+-- A primary key of 769 characters of utf8mb4 is refused.
+CREATE TABLE t (s VARCHAR(769) PRIMARY KEY)
+
+-- A key of two columns that can hold more than 3,072 bytes is refused.
+CREATE TABLE t (a VARCHAR(500), b VARCHAR(500), KEY (a, b))
+
+-- ALTER refuses a DATETIME before the range of a TIMESTAMP.
+CREATE TABLE t (d DATETIME)
+INSERT INTO t VALUES ('1960-01-01 00:00:00')
+ALTER TABLE t MODIFY d TIMESTAMP NULL
+
+-- ALTER counts the length of a TINYTEXT in bytes.
+CREATE TABLE t (s TEXT)
+INSERT INTO t VALUES (REPEAT('é', 200))
+ALTER TABLE t MODIFY s TINYTEXT
+SELECT LENGTH(s) FROM t
+
+-- A FLOAT(8,2) gives its bits to a DOUBLE column.
+CREATE TABLE t (f FLOAT(8,2), d DOUBLE)
+INSERT INTO t VALUES (1.14, NULL)
+UPDATE t SET d = f
+SELECT d FROM t
+
+-- A FLOAT(8,2) gives its bits to a DECIMAL column.
+CREATE TABLE t (f FLOAT(8,2))
+CREATE TABLE u (d DECIMAL(20,10))
+INSERT INTO t VALUES (1.14)
+INSERT INTO u SELECT f FROM t
+SELECT d FROM u
+
+-- ALTER gives a FLOAT(8,2) its bits as a DOUBLE.
+CREATE TABLE t (f FLOAT(8,2))
+INSERT INTO t VALUES (1.14)
+ALTER TABLE t MODIFY f DOUBLE
+SELECT f FROM t
+
+-- A JSON string does not equal a date.
+SELECT JSON_EXTRACT('["2026-01-01"]', '$[0]') = DATE '2026-01-01'
+
+-- A decimal that is rounded for its column leaves a note.
+CREATE TABLE t (d DECIMAL(4,1))
+INSERT INTO t VALUES (1.25)
+SELECT @@warning_count
+
+-- A hint with an unknown index is refused.
+CREATE TABLE t (n INT)
+SELECT * FROM t USE INDEX (missing)
+
+-- ALGORITHM=INSTANT refuses to change a column's type.
+CREATE TABLE t (n INT)
+ALTER TABLE t MODIFY n VARCHAR(20), ALGORITHM = INSTANT
+
+-- LOCK=NONE refuses to copy a table.
+CREATE TABLE t (n INT)
+ALTER TABLE t MODIFY n VARCHAR(20), LOCK = NONE
+
+-- A row that refers to itself can't be deleted under RESTRICT.
+CREATE TABLE t (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES t (id))
+INSERT INTO t VALUES (1, 1)
+DELETE FROM t
+
+-- A session can set auto_increment_increment.
+SET auto_increment_increment = 10
+SELECT @@auto_increment_increment
+
+-- FORCE INDEX refuses an unknown index in a query with a condition.
+CREATE TABLE t (id INT PRIMARY KEY, n INT)
+SELECT * FROM t FORCE INDEX (missing) WHERE n = 1
+
+-- A column can be utf16.
+CREATE TABLE t (s VARCHAR(5) CHARACTER SET utf16)
+INSERT INTO t VALUES ('a')
+SELECT HEX(s) FROM t
+
+-- CONVERT takes utf16 and gbk.
+SELECT HEX(CONVERT('a' USING utf16)), HEX(CONVERT('日' USING gbk))
+
+-- A text can have the introducer of ucs2.
+SELECT HEX(_ucs2 x'0061')
+
+-- A database can be cp1250.
+ALTER DATABASE v CHARACTER SET cp1250
+CREATE TABLE t (s VARCHAR(5))
+INSERT INTO t VALUES ('ř')
+SELECT HEX(s) FROM t
+
+-- A CHECK's column can't have a cascade.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, CHECK (p < 5), FOREIGN KEY (p) REFERENCES p (id) ON UPDATE CASCADE)
+
+-- A STORED column's base can't have a cascade.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, g INT AS (p + 1) STORED, FOREIGN KEY (p) REFERENCES p (id) ON UPDATE CASCADE)
+INSERT INTO p VALUES (1)
+INSERT INTO c (p) VALUES (1)
+UPDATE p SET id = 9
+SELECT p, g FROM c
+
+-- A VIRTUAL column can't be the primary key.
+CREATE TABLE t (n INT, g INT AS (n) VIRTUAL, PRIMARY KEY (g))
+
+-- A temporary table can't have a FULLTEXT index.
+CREATE TEMPORARY TABLE t (s TEXT, FULLTEXT (s))
+
+-- A READ ONLY transaction refuses to create a temporary table.
+START TRANSACTION READ ONLY
+CREATE TEMPORARY TABLE t (n INT)
+
+-- A CHECK's column can't be set to NULL by a foreign key.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (p INT, CHECK (p < 5), FOREIGN KEY (p) REFERENCES p (id) ON DELETE SET NULL)
+
+-- A comparison with NULL does not run a subquery of several rows.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1), (2)
+SELECT NULL = (SELECT n FROM t)
+
+-- ROUND to tens rounds a decimal only once.
+SELECT ROUND(4.5, -1), ROUND(14.50, -1), ROUND(49.5, -2), ROUND(-4.5, -1)
+
+-- REPLACE with NULL is NULL, even if nothing is replaced.
+SELECT REPLACE('a', 'x', NULL), REPLACE('', 'x', NULL)
+
+-- A sum without groups, or along an index, adds all digits of quotients.
+CREATE TABLE t (g INT, i INT, KEY (g, i))
+INSERT INTO t VALUES (1, 1), (1, 1), (1, 1)
+SELECT SUM(i / 3), AVG(i / 3) FROM t
+SELECT SUM(i / 3), AVG(i / 3) FROM t GROUP BY g
+
+-- Arithmetic with NULL has a fixed number of digits.
+SELECT COALESCE(NULL + 1, 1.50), COALESCE(NULL / 1, 5)
+
+-- A comparison with NULL on its left does not divide by zero on its right.
+CREATE TABLE t (n INT, z INT)
+INSERT INTO t VALUES (NULL, 0)
+UPDATE t SET z = 1 WHERE n < 1 / z
+SELECT z FROM t
+
+-- NULLIF of NULL does not divide by zero.
+CREATE TABLE t (n INT, z INT)
+INSERT INTO t VALUES (NULL, 0)
+UPDATE t SET n = NULLIF(n, 1 / z)
+SELECT n FROM t
