@@ -83,7 +83,7 @@ pub struct RowWrite {
     /// The next of the table's triggers to look at, and the one that runs.
     trigger: usize,
     running: Option<Box<Nested>>,
-    /// Where IGNORE goes back to.
+    /// Where a failed write goes back to.
     before: Option<Place>,
     outcome: Written,
 }
@@ -457,11 +457,14 @@ impl RowWrite {
     fn forgive(&mut self, stop: Stop, cx: &mut Cx<'_, '_>) -> Result<(), Stop> {
         use Error::{Check, DuplicateKey, HasChildren, NoParent};
         let (Stop::Fail(error), Some(before)) = (&stop, self.before) else { return Err(stop) };
-        if !matches!(**error, DuplicateKey { .. } | NoParent { .. } | HasChildren { .. } | Check { .. }) {
+        if error.retry() {
             return Err(stop);
         }
+
         cx.env.back_to(before);
-        if !self.rules.ignore {
+        let is_of_row =
+            matches!(**error, DuplicateKey { .. } | NoParent { .. } | HasChildren { .. } | Check { .. });
+        if !self.rules.ignore || !is_of_row {
             return Err(stop);
         }
         cx.checks.warn("Warning", error.code().0, error.mysql_text(&cx.env.vars.home));

@@ -237,13 +237,15 @@ fn definitions_that_older_releases_have_stored_keep_their_meaning() {
 
 #[test]
 fn rows_and_definitions_that_older_releases_have_allowed_come_back() {
-    let mut db = Db::new();
-    // An ALTER still converts without MySQL's limits.
+    // A session that loads a backup is free of MySQL's limits, as those releases were.
+    let loader = Client { backup_rules: Some(7), ..client("shop") };
+    let mut db = Db(Engine::new(empty(), loader, 0).unwrap());
+    db.0.use_newest_rules();
     db.run(
-        "CREATE TABLE t (at DATETIME, s MEDIUMTEXT, word VARBINARY(9), day DATE AS (/*plait rules 5*/ DATE(at)) STORED, \
+        "CREATE TABLE t (at TIMESTAMP NULL, s TEXT, word VARBINARY(9), day DATE AS (/*plait rules 5*/ DATE(at)) STORED, \
          UNIQUE ((/*plait rules 5*/ CAST(word AS CHAR(9))))); \
          INSERT INTO t (at, s, word) VALUES ('2040-01-01', REPEAT('ж', 40000), 'a'), ('1960-01-01', '', 'A'); \
-         ALTER TABLE t MODIFY at TIMESTAMP NULL, MODIFY s TEXT",
+         CREATE TABLE wide (a VARCHAR(500), b VARCHAR(500), KEY (a, b))",
     );
 
     let (mut restored, left_out) = db.restored();
@@ -251,6 +253,8 @@ fn rows_and_definitions_that_older_releases_have_allowed_come_back() {
     restored.says(&[
         ("SELECT YEAR(at), LENGTH(s), word FROM t ORDER BY at", "1960,0,A 2040,80000,a"),
         ("INSERT INTO t (at) VALUES ('2040-01-01')", "error: Incorrect datetime value"),
+        ("ALTER TABLE wide ADD c INT", ""),
+        ("CREATE TABLE u (a VARCHAR(500), b VARCHAR(500), KEY (a, b))", "error: key was too long"),
         ("SET time_zone = '+09:00'", ""),
         ("INSERT INTO t (at, word) VALUES ('2026-03-01 08:00:00', 'b')", ""),
         ("SELECT day FROM t WHERE word = 'b'", "2026-02-28"),
