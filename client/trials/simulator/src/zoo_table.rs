@@ -16,7 +16,7 @@ use std::time::Instant;
 /// Distance between the first seeds of two ranges.
 const RANGE: u64 = 100_000;
 /// This number of generated scenarios takes about as long as one plan.
-const SCENARIOS_PER_SEED: u64 = 3;
+const SCENARIOS_PER_SEED: u64 = 5;
 
 /// The runs without a bug so far, each by its command and by whether it was run twice. The value is true if it has failed.
 type Controls = BTreeMap<(String, bool), bool>;
