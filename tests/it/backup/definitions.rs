@@ -70,7 +70,8 @@ impl Db {
     }
 
     fn restored(&mut self) -> (Db, Vec<String>) {
-        let (dir, mut manifest) = (Scratch::new(), Manifest { format: 1, ..Manifest::default() });
+        let rules = Some(plait_store::op::RULES);
+        let (dir, mut manifest) = (Scratch::new(), Manifest { format: 1, rules, ..Manifest::default() });
         self.0.new_session().unwrap();
         sql::dump(&mut self.0, &dir.0, &mut manifest).and_then(|()| manifest.write(&dir.0)).unwrap();
         self.0.new_session().unwrap();
