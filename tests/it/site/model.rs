@@ -13,6 +13,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 const BOXES: [&str; 5] = ["cdn1", "lb1", "NODE/gateway", "NODE/php", "NODE"];
 /// After this many acknowledged POSTs in a row, the site has taken the box out.
 const SETTLED: usize = 24;
+/// Visits a second. Buyers arrive whether or not the shop keeps up, so two nodes must serve them all on a busy machine.
+const RATE: &str = "8";
 
 struct Shop<'a> {
     site: &'a Site,
@@ -47,12 +49,13 @@ impl Shop<'_> {
         // The model looks at its faults a few times a second.
         let since_ms = now_ms() + 300.0;
 
-        let requests = wait::until("the shop settles", WAIT_MAX, || {
+        let requests = wait::until(&format!("the shop settles after `{verb} {unit}`"), WAIT_MAX, || {
             let requests = self.requests_since(since_ms);
             let posts: Vec<&Value> = requests.iter().filter(|request| request["step"] != "page").collect();
             let is_well = |run: &&[&Value]| run.iter().all(|post| post["outcome"] == "acknowledged");
-            let settled_at =
-                posts.windows(SETTLED).find(is_well).ok_or("POSTs fail")?[SETTLED - 1]["from"].as_f64();
+            let newest = || Vec::from_iter(posts.iter().rev().take(SETTLED).map(|post| &post["outcome"]));
+            let run = posts.windows(SETTLED).find(is_well).ok_or_else(|| format!("POSTs: {:?}", newest()))?;
+            let settled_at = run[SETTLED - 1]["from"].as_f64();
 
             let before: Vec<Value> =
                 requests.iter().filter(|it| it["from"].as_f64() <= settled_at).cloned().collect();
@@ -87,7 +90,8 @@ impl Shop<'_> {
 
     /// Makes each fault in turn, under one load whose verdict must be valid.
     fn outcomes(&self, through: &str) -> BTreeMap<String, BTreeSet<String>> {
-        let load = Running::start(&mut self.site.command(&["load", "buyers", "--for", "30m", "--json"]));
+        let words = ["load", "buyers", "--for", "30m", "--rate", RATE, "--json"];
+        let load = Running::start(&mut self.site.command(&words));
         await_orders(&self.dir, 30);
 
         let mut all = BTreeMap::new();
