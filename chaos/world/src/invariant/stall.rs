@@ -9,14 +9,14 @@
 //! (pre-vote, check-quorum).
 //! So if both nodes have been sound for a while, each answers a request within [`ANSWER_NS_MAX`]. The answer
 //! may be *yes*, *no*, or that the node is not serving now. For an older request, that time counts from the moment at
-//! which the two have settled.
+//! which the two have settled. A request that has waited for a row gets [`queue_ns`] more.
 //! A node is not yet sound if it has not been in sync since its start, or is receiving a snapshot. The time
 //! to catch up depends on the size of the state; `live` checks that the node does catch up.
 //! Not checked: periods in which any link between two nodes is faulty. A node that reaches only one other
 //! node may legitimately have no leader. Also not checked, in a run with faults: a wait for a row or a table that a
 //! client of the faulty node may hold.
 
-use crate::plan::FaultKind;
+use crate::plan::{FaultKind, Plan};
 use plait_base::Slot;
 
 /// How long both nodes must have been healthy before a wait counts, in nanoseconds. This is enough time to
@@ -32,6 +32,16 @@ pub const SETTLED_NS: u64 = 1_500_000_000;
 /// The remaining time covers a sync of the leader's slow disk and the transaction's statements, which run in
 /// steps of a few rows.
 pub const ANSWER_NS_MAX: u64 = 1_500_000_000;
+
+/// The messages that can pass between nodes, one after the other, while one client holds a row: four round trips, for the
+/// row's queue, for the way to the leader, for the replication, and for the leases.
+const HOLD_MESSAGES: u64 = 8;
+
+/// The time that a request may spend in a row's queue because of the distance between the nodes. Each client may be ahead of it.
+pub fn queue_ns(plan: &Plan) -> u64 {
+    let clients: u64 = plan.loads.iter().map(|load| u64::from(load.clients)).sum();
+    clients * HOLD_MESSAGES * plan.net.delay_us * 1000
+}
 
 /// Minimum waiting time that is logged, in nanoseconds. It must also be the longest so far.
 pub const TOLD_NS_MIN: u64 = 400_000_000;

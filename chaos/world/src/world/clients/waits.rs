@@ -65,6 +65,7 @@ impl World {
         if !self.plan.faults.is_empty() && (awaits_row || self.runs(c, "table-locks")) {
             return;
         }
+        let asked_ns = if awaits_row { asked_ns + stall::queue_ns(&self.plan) } else { asked_ns };
         let may_be_held = self.runs(c, "files-model") || self.runs(c, "cache-model");
         let asked_ns = if may_be_held { asked_ns.max(self.judge.stalls.long_log_ns) } else { asked_ns };
         let may_await_table = self.runs(c, "meetings");
