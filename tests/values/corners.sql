@@ -936,3 +936,414 @@ CREATE TABLE t (n INT, z INT)
 INSERT INTO t VALUES (NULL, 0)
 UPDATE t SET n = NULLIF(n, 1 / z)
 SELECT n FROM t
+
+-- A FULLTEXT index does not find the rows of the open transaction.
+CREATE TABLE t (s TEXT, FULLTEXT (s))
+BEGIN
+INSERT INTO t VALUES ('cat')
+SELECT COUNT(*) FROM t WHERE MATCH (s) AGAINST ('cat' IN BOOLEAN MODE)
+
+-- IN compares a DECIMAL with texts as doubles.
+CREATE TABLE t (d DECIMAL(30,0))
+INSERT INTO t VALUES (9007199254740993)
+SELECT d IN ('9007199254740992', '1') FROM t
+
+-- BETWEEN compares a DECIMAL with texts as doubles.
+CREATE TABLE t (d DECIMAL(30,0))
+INSERT INTO t VALUES (9007199254740993)
+SELECT d BETWEEN '1' AND '9007199254740992' FROM t
+
+-- A FLOAT(8,2) gives its bits to a text column.
+CREATE TABLE t (f FLOAT(8,2), s VARCHAR(30))
+INSERT INTO t VALUES (1.1, NULL)
+UPDATE t SET s = f
+SELECT s FROM t
+
+-- A user variable numbers groups before they are sorted.
+CREATE TABLE t (g INT)
+INSERT INTO t VALUES (1), (2), (2)
+SET @r = 0
+SELECT @r := @r + 1, g, COUNT(*) FROM t GROUP BY g ORDER BY COUNT(*) DESC
+
+-- A MyISAM table has no foreign keys.
+CREATE TABLE p (id INT PRIMARY KEY) ENGINE = MyISAM
+CREATE TABLE c (p INT, FOREIGN KEY (p) REFERENCES p (id)) ENGINE = MyISAM
+INSERT INTO c VALUES (1)
+SELECT p FROM c
+
+-- SHOW TABLES sets FOUND_ROWS.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+SELECT 1
+SHOW TABLES
+SELECT FOUND_ROWS()
+
+-- LOCK TABLES refuses an alias that is not locked.
+CREATE TABLE t (n INT)
+LOCK TABLES t WRITE
+SELECT * FROM t AS a
+
+-- ALTER turns a text into a BIT by its number.
+CREATE TABLE t (s VARCHAR(9))
+INSERT INTO t VALUES ('1')
+ALTER TABLE t MODIFY s BIT(8)
+SELECT s + 0 FROM t
+
+-- A literal with 70 digits after its point is exact.
+SELECT 0.1000000000000000000000000000000000000000000000000000000000000000000001 > 0.1
+
+-- A literal with 35 digits after its point keeps them.
+SELECT 0.12345678901234567890123456789012345
+
+-- A RANGE frame below zero on an unsigned column is refused.
+CREATE TABLE t (n INT UNSIGNED)
+INSERT INTO t VALUES (1), (3)
+SELECT COUNT(*) OVER (ORDER BY n RANGE 5 PRECEDING) FROM t ORDER BY n
+
+-- A FLOAT in a UNION with texts gives its bits.
+CREATE TABLE t (f FLOAT)
+INSERT INTO t VALUES (1.1), (1234567.89)
+SELECT f FROM t UNION ALL SELECT 'abcdefghijklmnopqrstuvwxyz' ORDER BY 1
+
+-- SELECT INTO refuses a bad number for a routine's variable.
+CREATE PROCEDURE p() BEGIN DECLARE n INT; SELECT 'x' + 1 INTO n; END
+CALL p()
+
+-- A date's text is read as a time by its first digits.
+SELECT CAST('2026-01-02' AS TIME), HOUR('2026-01-02'), TIME('2026-01-02')
+
+-- An interval can be added to a date in the year 0.
+SELECT DATE '0000-06-01' + INTERVAL 1 YEAR
+
+-- An interval can lead into the year 0.
+SELECT DATE '0001-06-01' - INTERVAL 1 YEAR
+
+-- A MyISAM table counts its ids within each group.
+CREATE TABLE t (g INT, id INT AUTO_INCREMENT, PRIMARY KEY (g, id)) ENGINE = MyISAM
+INSERT INTO t (g) VALUES (1), (2)
+SELECT COUNT(DISTINCT id) FROM t
+
+-- A MEMORY table refuses a TEXT.
+CREATE TABLE t (s TEXT) ENGINE = MEMORY
+
+-- ROW_FORMAT=COMPACT refuses a key of more than 767 bytes.
+CREATE TABLE t (s VARCHAR(255) PRIMARY KEY) ROW_FORMAT = COMPACT
+
+-- A SPATIAL index refuses a column that may be NULL.
+CREATE TABLE t (g GEOMETRY, SPATIAL KEY (g))
+
+-- OPTIMIZE TABLE says that it recreates the table.
+CREATE TABLE t (n INT)
+OPTIMIZE TABLE t
+
+-- A generated column refuses a zero date under NO_ZERO_DATE.
+SET sql_mode = 'STRICT_ALL_TABLES,NO_ZERO_DATE,NO_ZERO_IN_DATE'
+CREATE TABLE t (s VARCHAR(10), d DATE AS (s) STORED)
+INSERT INTO t (s) VALUES ('0000-00-00')
+SELECT d FROM t
+
+-- With innodb_strict_mode a wrong option is refused.
+CREATE TABLE t (n INT) KEY_BLOCK_SIZE = 3
+
+-- A disabled event is listed.
+CREATE EVENT e ON SCHEDULE EVERY 1 DAY DISABLE DO SET @a = 1
+SELECT event_name FROM information_schema.events WHERE event_schema = 'v'
+
+-- ALTER turns a text into a BIT(1) by its number.
+CREATE TABLE t (s CHAR(1))
+INSERT INTO t VALUES ('1'), ('0')
+ALTER TABLE t MODIFY s BIT(1)
+SELECT s + 0 FROM t ORDER BY 1
+
+-- ROUND takes its digits from a constant subquery.
+SELECT ROUND(1.23456, (SELECT 2))
+
+-- ALTER turns a small number into a zero date without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (5)
+ALTER TABLE t MODIFY n DATE
+SELECT n FROM t
+
+-- INSERT turns a small number into a zero date without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (n DATE)
+INSERT INTO t VALUES (5)
+SELECT n FROM t
+
+-- ALTER cuts a number for a short text without strict mode.
+SET sql_mode = ''
+CREATE TABLE t (a INT, b DOUBLE)
+INSERT INTO t VALUES (123456, 1234.5678)
+ALTER TABLE t MODIFY a CHAR(3), MODIFY b CHAR(6)
+SELECT * FROM t
+
+-- A literal of 70 digits keeps its digits.
+SELECT 1234567890123456789012345678901234567890123456789012345678901234567890
+
+-- A RANGE frame beyond its column's type is refused.
+CREATE TABLE t (n BIGINT)
+INSERT INTO t VALUES (9223372036854775807), (1)
+SELECT COUNT(*) OVER (ORDER BY n RANGE BETWEEN CURRENT ROW AND 5 FOLLOWING) FROM t ORDER BY n
+
+-- A user variable keeps its character set.
+SET @a = CONVERT('é' USING latin1), @n = 1
+SELECT CHARSET(@a), HEX(@a), CHARSET(@n), CHARSET(@unset)
+
+-- The functions of the session give utf8mb3.
+SELECT CHARSET(USER()), CHARSET(DATABASE()), CHARSET(VERSION()), CHARSET(@@sql_mode)
+
+-- A function in the WHERE of an UPDATE sees the changed rows.
+CREATE TABLE t (id INT PRIMARY KEY, n INT)
+INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)
+CREATE FUNCTION f() RETURNS INT READS SQL DATA RETURN (SELECT SUM(n) FROM t)
+UPDATE t SET n = 1 WHERE f() < 2
+SELECT n FROM t ORDER BY id
+
+-- A trigger sees a VIRTUAL column in the session's time zone.
+CREATE TABLE t (ts TIMESTAMP NULL, d DATE AS (DATE(ts)) VIRTUAL)
+CREATE TRIGGER g AFTER INSERT ON t FOR EACH ROW SET @d = NEW.d
+SET time_zone = '+05:00'
+INSERT INTO t (ts) VALUES ('2026-01-02 01:00:00')
+SELECT @d
+
+-- No handler takes a duplicate that a cascade causes.
+CREATE TABLE p (a INT, b INT, PRIMARY KEY (a, b))
+CREATE TABLE c (a INT UNIQUE, b INT, FOREIGN KEY (a, b) REFERENCES p (a, b) ON UPDATE CASCADE)
+INSERT INTO p VALUES (1, 1), (2, 2)
+INSERT INTO c VALUES (1, 1), (2, 2)
+CREATE PROCEDURE q() BEGIN DECLARE CONTINUE HANDLER FOR SQLEXCEPTION SET @h = 1; UPDATE p SET a = 2 WHERE a = 1; END
+CALL q()
+SELECT @h
+
+-- One digit, a space and a digit are not a day and an hour.
+SELECT CAST('1 2' AS TIME)
+
+-- A sum of groups adds quotients by the digits that they show.
+CREATE TABLE t (g INT, i INT)
+INSERT INTO t VALUES (1, 1), (1, 1), (1, 1)
+SELECT SUM(i / 3), AVG(i / 3) FROM t GROUP BY g
+
+-- A quotient in a UNION with texts has all its digits.
+SELECT 1 / 3 UNION ALL SELECT 'abcdefghijklmnopqrstuvwxyz' ORDER BY 1
+
+-- An integer from COALESCE gets no zeros in a UNION with texts.
+SELECT COALESCE(1, 1.50) UNION SELECT 'abcd' ORDER BY 1
+
+-- An average of integers that becomes a double has all its digits.
+CREATE TABLE t (i INT)
+INSERT INTO t VALUES (1), (0), (0)
+SELECT IF(1, AVG(i), 1e0) FROM t
+
+-- A FULLTEXT index finds a row whose other columns the transaction has changed.
+CREATE TABLE t (id INT, k VARCHAR(5), n INT, s TEXT, PRIMARY KEY (k, id), FULLTEXT (s))
+INSERT INTO t VALUES (1, 'a', 0, 'cat'), (2, 'a', 0, 'cat dog'), (3, 'a', 0, 'dog'), (4, 'a', 0, 'cat')
+BEGIN
+UPDATE t SET n = 1 WHERE id = 1
+UPDATE t SET s = 'cat bird' WHERE id IN (2, 3)
+INSERT INTO t VALUES (5, 'b', 0, 'cat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('cat' IN BOOLEAN MODE) ORDER BY id
+COMMIT
+SELECT id FROM t WHERE MATCH (s) AGAINST ('cat' IN BOOLEAN MODE) ORDER BY id
+
+-- A long DECIMAL is found among short texts.
+CREATE TABLE t (d DECIMAL(20,6), KEY (d))
+INSERT INTO t VALUES (1.5), (19.99), (20), (12345678901234.000001)
+SELECT d FROM t WHERE d IN ('19.99', '1.50') OR d BETWEEN '19.995' AND '21' ORDER BY d
+
+-- A DOUBLE(8,2) and a FLOAT(8,2) go into short and long text columns.
+CREATE TABLE t (f FLOAT(8,2), s VARCHAR(5), l TEXT)
+INSERT INTO t (f) VALUES (1.1), (250)
+UPDATE t SET s = f, l = f
+SELECT s, l FROM t
+
+-- A DOUBLE(8,2) goes into a text column.
+CREATE TABLE t (d DOUBLE(8,2), s VARCHAR(30))
+INSERT INTO t (d) VALUES (1.1)
+UPDATE t SET s = d
+SELECT s FROM t
+
+-- A variable numbers groups that are sorted by their keys.
+CREATE TABLE t (g INT)
+INSERT INTO t VALUES (1), (2), (2)
+SET @r = 0
+SELECT @r := @r + 1, g, COUNT(*) FROM t GROUP BY g ORDER BY g
+
+-- LOCK TABLES with an alias locks only that name.
+CREATE TABLE t (n INT)
+LOCK TABLES t AS a WRITE, t AS b READ
+SELECT COUNT(*) FROM t AS a, t AS b
+UPDATE t AS a SET n = 1
+SELECT COUNT(*) FROM t
+
+-- SHOW WARNINGS keeps FOUND_ROWS.
+CREATE TABLE t (a INT, b INT, c INT)
+DO 1
+SELECT 1 UNION SELECT 2
+SHOW WARNINGS
+SELECT FOUND_ROWS()
+
+-- A long literal is stored in a number's column, and is found there.
+CREATE TABLE t (d DOUBLE, e DECIMAL(10,4))
+INSERT INTO t VALUES (0.1000000000000000055511151231257827021181583404541015625, 0.1000000000000000055511151231257827021181583404541015625)
+SELECT * FROM t WHERE d = 0.1000000000000000055511151231257827021181583404541015625 AND e < 0.1000000000000000055511151231257827021181583404541015625
+
+-- A RANGE frame below zero on a signed column has its rows.
+CREATE TABLE t (n INT)
+INSERT INTO t VALUES (1), (3), (NULL)
+SELECT COUNT(*) OVER (ORDER BY n RANGE 5 PRECEDING) FROM t ORDER BY n
+
+-- A descending RANGE frame above an unsigned column has its rows.
+CREATE TABLE t (n INT UNSIGNED)
+INSERT INTO t VALUES (1), (3)
+SELECT COUNT(*) OVER (ORDER BY n DESC RANGE 5 PRECEDING) FROM t ORDER BY n
+
+-- A FLOAT in a UNION with a short text gives the digits that fit.
+CREATE TABLE t (f FLOAT)
+INSERT INTO t VALUES (1.1), (2.5)
+SELECT f FROM t UNION ALL SELECT 'a' ORDER BY 1
+
+-- A rounded quotient in a UNION with texts has its places.
+SELECT ROUND(1 / 3, 2) UNION ALL SELECT 'abcdefghijklmnopqrstuvwxyz' ORDER BY 1
+
+-- The condition of SELECT INTO takes a bad number.
+CREATE TABLE t (s VARCHAR(5))
+INSERT INTO t VALUES ('x'), ('1')
+CREATE PROCEDURE p() BEGIN DECLARE n INT; SELECT COUNT(*) INTO n FROM t WHERE s = 1; SELECT n; END
+CALL p()
+
+-- SELECT INTO divides by zero for a routine's variable.
+CREATE PROCEDURE p() BEGIN DECLARE n INT; SELECT 1 / 0 INTO n; SELECT n; END
+CALL p()
+
+-- Texts of dates and times give their parts.
+CREATE TABLE t (n INT, s VARCHAR(30), d DATE)
+INSERT INTO t VALUES (1, '2026-01-02', '2026-01-02'), (2, '2026-01-02 03:04:05.5', NULL), (3, '1 02:03', NULL), (4, '-3:04', NULL), (5, 'x', NULL), (6, '1999-12-31', NULL)
+SELECT HOUR(s), MINUTE(s), SECOND(s), MICROSECOND(s), TIME(s), MINUTE(d), CAST(d AS TIME) FROM t WHERE n < 6 ORDER BY n
+SELECT TIME('10:11:12.50'), TIME('2026-01-02 03:04:05'), TIME_TO_SEC('2026-01-02'), TIME_TO_SEC('01:00:01')
+
+-- A date's text whose year is no time gives NULL.
+SELECT CAST('1999-12-31' AS TIME), MINUTE('1999-12-31')
+
+-- Days can be added to a date in the year 0.
+SELECT DATE '0000-12-31' + INTERVAL 1 DAY, DATE '0000-06-01' + INTERVAL 400 DAY
+
+-- A MyISAM table keeps the index of a foreign key.
+CREATE TABLE c (p INT, FOREIGN KEY (p) REFERENCES missing (id)) ENGINE = MyISAM
+SELECT COUNT(*) FROM information_schema.statistics WHERE table_schema = 'v'
+SELECT COUNT(*) FROM information_schema.referential_constraints WHERE constraint_schema = 'v'
+
+-- ROW_FORMAT=COMPACT refuses a long plain key.
+CREATE TABLE t (s VARCHAR(255), KEY (s)) ROW_FORMAT = COMPACT
+
+-- ROW_FORMAT=COMPACT refuses a long unique key.
+CREATE TABLE t (s VARCHAR(255), UNIQUE (s)) ROW_FORMAT = COMPACT
+
+-- ROW_FORMAT=COMPACT takes keys of 191 characters.
+CREATE TABLE t (a VARCHAR(191), b VARCHAR(255), PRIMARY KEY (a, b(191))) ROW_FORMAT = COMPACT
+SELECT COUNT(*) FROM t
+
+-- Without innodb_strict_mode a wrong option is passed over.
+SET innodb_strict_mode = OFF
+CREATE TABLE t (n INT) KEY_BLOCK_SIZE = 3
+SELECT COUNT(*) FROM t
+
+-- A user variable keeps the collation of a column.
+CREATE TABLE t (s VARCHAR(5) COLLATE utf8mb4_bin)
+INSERT INTO t VALUES ('a')
+SELECT s INTO @a FROM t
+SET @b = (SELECT s FROM t), @c = 'a'
+SELECT @a = 'A', @b = 'A', @c = 'A', COLLATION(@a)
+
+-- A function in the WHERE of a DELETE sees that rows are gone.
+CREATE TABLE t (id INT PRIMARY KEY)
+INSERT INTO t VALUES (1), (2), (3), (4)
+CREATE FUNCTION f(n INT) RETURNS INT READS SQL DATA RETURN (SELECT COUNT(*) FROM t)
+DELETE FROM t WHERE f(id) > 2
+SELECT id FROM t ORDER BY id
+
+-- An UPDATE with a function in its WHERE changes each row once.
+CREATE TABLE t (id INT PRIMARY KEY, a INT, b INT, KEY (a, b))
+INSERT INTO t VALUES (1, 1, 1), (2, 1, 2), (3, 1, 3), (4, 2, 0), (5, 3, 0), (6, 4, 0)
+CREATE FUNCTION f(n INT) RETURNS INT NO SQL RETURN n
+UPDATE t FORCE INDEX (a) SET b = b + 10 WHERE a = 1 AND f(b) < 50
+SELECT ROW_COUNT()
+UPDATE t SET b = f(b) + 1 WHERE f(id) > 1 LIMIT 2
+SELECT b FROM t ORDER BY id
+
+-- A sum of all rows, or of groups in a key's order, adds all digits of quotients.
+CREATE TABLE t (g INT, id INT, i INT, PRIMARY KEY (g, id))
+INSERT INTO t VALUES (1, 1, 1), (1, 2, 1), (1, 3, 1)
+SELECT SUM(i / 3) FROM t
+SELECT SUM(i / 3), AVG(i / 3) FROM t GROUP BY g
+SELECT SUM(i / 3), COUNT(DISTINCT id) FROM t GROUP BY i
+SELECT SUM(i / 3) FROM t GROUP BY i WITH ROLLUP
+
+-- An average of integers has all its digits in floating point.
+CREATE TABLE t (i INT)
+INSERT INTO t VALUES (1), (0), (0)
+SELECT AVG(i) * 1e0, SQRT(AVG(i)), CAST(AVG(i) AS DOUBLE), AVG(i) * 1000000000, AVG(DISTINCT i) + 0e0 FROM t
+SELECT AVG(i) * 1e0 FROM t WHERE i > 5
+
+-- An unsigned number can't be divided to a negative one.
+CREATE TABLE t (u INT UNSIGNED)
+INSERT INTO t VALUES (3)
+SELECT u DIV 1.5, u DIV -4.5, 7.5 DIV u FROM t
+SELECT u DIV -1.5 FROM t
+
+-- An unsigned number can't be divided to a negative one by a double.
+CREATE TABLE t (u INT UNSIGNED)
+INSERT INTO t VALUES (3)
+SELECT u DIV -1.5e0 FROM t
+
+-- A text column is compared with a long decimal as a double.
+CREATE TABLE t (s VARCHAR(30))
+INSERT INTO t VALUES ('9007199254740992')
+SELECT s = 9007199254740993.0, s IN (9007199254740993.0, 1.5), s BETWEEN 9007199254740993.0 AND 9007199254740999.0 FROM t
+
+-- Groups of several tables that need a sort add quotients by the digits that they show.
+CREATE TABLE t (g INT, i INT)
+INSERT INTO t VALUES (1, 1), (1, 1), (1, 1), (2, 1), (2, 0), (2, 0)
+SELECT SUM(a.i / 3), COUNT(DISTINCT a.i) FROM t a, t b WHERE a.g = 1 GROUP BY a.g, b.g
+
+-- An average is rounded before its groups are sorted again.
+CREATE TABLE t (g INT, i INT)
+INSERT INTO t VALUES (1, 1), (1, 1), (1, 1), (2, 1), (2, 0), (2, 0)
+SELECT AVG(i) * 3, COUNT(DISTINCT i) FROM t GROUP BY g ORDER BY COUNT(DISTINCT i)
+SELECT AVG(i) * 3 FROM t GROUP BY g ORDER BY SUM(i)
+
+-- A decimal in a UNION with texts has the digits with which it was computed.
+CREATE TABLE d (i INT, v DECIMAL(20,6), w DECIMAL(8,2), s VARCHAR(255), t TEXT, c CHAR(1))
+INSERT INTO d VALUES (1,34.5,1.5,'a','a','a'),(3,NULL,2,'b','b','b')
+SELECT s FROM d WHERE 0 UNION ALL SELECT IFNULL(v,0) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT IF(i=1,v,w) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT CASE WHEN i=1 THEN v ELSE w END FROM d
+SELECT t FROM d WHERE 0 UNION ALL SELECT IFNULL(v,0) FROM d
+SELECT t FROM d WHERE 0 UNION ALL SELECT CASE WHEN i=1 THEN v ELSE w END FROM d
+SELECT c FROM d WHERE 0 UNION ALL SELECT IFNULL(v,0) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT IFNULL(v,0)+1 FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT i/7 FROM d
+SELECT t FROM d WHERE 0 UNION ALL SELECT i/7 FROM d
+SELECT c FROM d WHERE 0 UNION ALL SELECT i/7 FROM d
+SELECT c FROM d WHERE 0 UNION ALL SELECT 1/7
+SELECT c FROM d WHERE 0 UNION ALL SELECT w/7 FROM d
+SELECT c FROM d WHERE 0 UNION ALL SELECT AVG(i/7) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT AVG(w) FROM d
+SELECT c FROM d WHERE 0 UNION ALL SELECT AVG(w) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT AVG(i) FROM d GROUP BY c
+SELECT s FROM d WHERE 0 UNION ALL SELECT SUM(i)/3 FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT SUM(i/3) FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT COALESCE(SUM(v),0) FROM d WHERE i=3
+SELECT s FROM d WHERE 0 UNION ALL SELECT i/2 FROM d
+SELECT s FROM d WHERE 0 UNION ALL SELECT (i - i)/2 FROM d
+
+-- A text column gets a chosen decimal without further zeros.
+CREATE TABLE t (v DECIMAL(20,6), s VARCHAR(30))
+INSERT INTO t (v) VALUES (34.5), (NULL)
+UPDATE t SET s = IFNULL(v, 0)
+SELECT s FROM t
+
+-- Attributes of several types are read in one UNION, as in Magento.
+CREATE TABLE d (id INT PRIMARY KEY, v DECIMAL(20,6), w DECIMAL(20,6), s VARCHAR(255), t TEXT, dt DATETIME)
+INSERT INTO d VALUES (1, 34.5, NULL, 'a', 'b', '2026-01-02')
+SELECT s FROM d UNION ALL SELECT IF(w IS NULL, v, w) FROM d UNION ALL SELECT IFNULL(NULL, id) FROM d UNION ALL SELECT t FROM d UNION ALL SELECT dt FROM d

@@ -13,6 +13,7 @@ mod call;
 pub(crate) mod cluster;
 mod coerce;
 mod compare;
+mod digits;
 mod expr;
 mod from;
 mod grouping;
@@ -49,7 +50,7 @@ use crate::program::{Program, Visible};
 use crate::session::env::Env;
 use crate::users::access::Demand;
 use crate::users::rights::Privilege;
-use plait_store::{Datum, Error, Value, Zone};
+use plait_store::{Datum, Error, TableInfo, Value, Zone};
 use query::Named;
 use scope::Scope;
 use sqlparser::ast;
@@ -81,6 +82,8 @@ pub enum Reach {
 pub struct Needs {
     /// The tables and views, by their names in the store.
     pub tables: Vec<(String, Table)>,
+    /// The tables and views that the statement's own text names, each with its alias.
+    pub aliases: Vec<(Arc<TableInfo>, String)>,
     pub privileges: Vec<Demand>,
     /// True if a value of the session or of a parameter went into the statement, so it serves only once.
     pub once: bool,
@@ -148,6 +151,8 @@ pub struct Binder<'a, 'e> {
     assigned: Vec<(Arc<str>, Type)>,
     /// The database of the view that is being bound, and how deep views are nested.
     view: Option<(String, u32)>,
+    /// True if the statement is itself the query of a stored view.
+    is_stored_view: bool,
     /// The definer of the view that is being bound; `None` if the session's own rights count.
     owner: Option<String>,
     /// The columns of the view whose outermost SELECT is bound next.
@@ -203,6 +208,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             lists: Vec::new(),
             assigned: Vec::new(),
             view: None,
+            is_stored_view: false,
             owner: None,
             kept: None,
             findings: None,
@@ -406,13 +412,16 @@ impl<'a, 'e> Binder<'a, 'e> {
     /// Looks up a table or view, for which the statement needs a privilege.
     pub fn table(&mut self, name: &TableRef, privilege: Privilege) -> Result<Table, Error> {
         self.may_read()?;
-        let name = self.stored_name(name)?;
+        let (alias, name) = (&name.alias, self.stored_name(name)?);
         self.demand_for(privilege, &name)?;
         let mut table = self.env.table(&name)?;
         if table.temporary && self.view.is_some() {
             // A view means the same in every session, so nothing hides its tables.
             table = Table::new(self.env.txn.table(self.env.store, &name)?, false);
             self.needs.once = true;
+        }
+        if self.view.is_none() && !table.temporary {
+            self.needs.aliases.push((Arc::clone(&table.info), alias.clone()));
         }
         if self.needs.tables.iter().all(|(known, _)| *known != name) {
             self.needs.tables.push((name, table.clone()));

@@ -87,7 +87,7 @@ pub enum Op {
     Subquery(usize),
     /// A call of the stored function with this number.
     Stored(usize),
-    /// MATCH, with the number of its search. The operands are the text to look for, and the columns.
+    /// MATCH, with the number of its search. The operands are the text to look for, the columns, and the primary key.
     Match(usize),
 }
 

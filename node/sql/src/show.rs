@@ -302,6 +302,21 @@ impl<'a> Catalogue<'a> {
     }
 }
 
+/// Returns whether the servers answer with a query of information_schema, which sets `FOUND_ROWS()`.
+fn is_listing(subject: &OfCatalogue) -> bool {
+    use OfCatalogue::{Columns, Databases, Index, Routines, TableStatus, Tables, Triggers};
+    matches!(
+        subject,
+        Databases
+            | Tables { .. }
+            | TableStatus(_)
+            | Triggers(_)
+            | Routines { .. }
+            | Columns { .. }
+            | Index(_)
+    )
+}
+
 /// A statement that describes the catalogue or checks tables.
 #[derive(Debug)]
 pub enum Show {
@@ -318,7 +333,11 @@ impl Show {
         let result = match self {
             Show::Catalogue(subject, filter) => env.statement().and_then(|()| {
                 let answer = Catalogue::of(env).answer(subject, filter)?;
-                answer.filtered(filter, env.vars, env.ctx)
+                let result = answer.filtered(filter, env.vars, env.ctx)?;
+                if let (StepResult::Rows(rows), true) = (&result, is_listing(subject)) {
+                    env.vars.state.found_rows = rows.rows.len() as u64;
+                }
+                Ok(result)
             }),
             Show::Upkeep(run) => match run.go_on(env).transpose() {
                 None => return Turn::Yield,

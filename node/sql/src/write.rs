@@ -19,7 +19,7 @@ use crate::program::Nested;
 use crate::session::env::Place;
 use crate::session::mode::SqlMode;
 use plait_base::rare::{self, Site};
-use plait_store::convert::{assign, implicit_default, now};
+use plait_store::convert::{Mode, assign, implicit_default, now};
 use plait_store::txn::Found;
 use plait_store::zoo::{self, Bug};
 use plait_store::{Column, ColumnType, Datum, Error, Event, IdRun, LockMode, Value, key, row};
@@ -98,8 +98,11 @@ pub fn convert(
     number: u64,
 ) -> Result<Value, Error> {
     checks.reads(datum.bytes());
-    let value = converted(column, datum, from, checks, number)?;
-    if checks.limits_columns { limits::fitted(column, value, checks, number) } else { Ok(value) }
+    if !checks.limits_columns {
+        return converted(column, datum, from, checks, number);
+    }
+    let value = converted(column, limits::without_short_date(column, datum), from, checks, number)?;
+    limits::fitted(column, value, checks, number)
 }
 
 fn converted(
@@ -375,8 +378,14 @@ impl RowWrite {
             // A generated column means the same in every session, so a TIMESTAMP in it is one in UTC.
             let datum = checks.of_generated(|| generated.pure(&self.new, checks))?;
             let mut warn = |code, message| checks.warn("Warning", code, message);
-            self.new[*at] =
-                assign(&def.columns[*at], datum, checks.mode.of_generated(), self.rules.number, &mut warn)?;
+            // In strict mode, the session's rules for zero dates can only refuse a value.
+            let is_checked = checks.mode.strict && checks.limits_columns;
+            let mode = if is_checked {
+                Mode { invalid_dates: false, ..checks.mode }
+            } else {
+                checks.mode.of_generated()
+            };
+            self.new[*at] = assign(&def.columns[*at], datum, mode, self.rules.number, &mut warn)?;
         }
         Ok(())
     }

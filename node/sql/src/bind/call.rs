@@ -156,6 +156,19 @@ impl Binder<'_, '_> {
             {
                 return Ok(value.take());
             }
+            // A subquery without a table is a constant, and so decides the type.
+            ("ROUND" | "TRUNCATE", [_, places]) if let Some(constant) = self.sole_constant(places) => {
+                *places = constant;
+            }
+            ("TIME" | "HOUR" | "MINUTE" | "SECOND" | "MICROSECOND" | "TIME_TO_SEC", [value])
+                if value.ty.is_text() && !value.ty.is_null() && self.is_current() =>
+            {
+                let (Type { kind, form, collation, .. }, constant) =
+                    (value.ty.clone(), self.literal_value(value));
+                let digits =
+                    Arg { kind, form, collation, constant: constant.as_ref() }.fraction().unwrap_or(6);
+                self.convert(value, function::Target::TimeOfText(ColumnType::time(digits)));
+            }
             ("SEC_TO_TIME", [value]) if value.ty.is_text() && !value.ty.is_null() && !self.first_rules => {
                 *value = self.cast(value.take(), function::Target::Double)?;
             }
@@ -376,7 +389,9 @@ impl Binder<'_, '_> {
         let Some(index) = info.def.indexes.iter().position(fits) else {
             return refuse(1191, "HY000", "Can't find FULLTEXT index matching the column list");
         };
-        let values = places.iter().map(|at| Expr::column(first + at, Type::of_head(&info.heads[*at])));
+        let primary = info.def.primary.iter().filter(|_| !info.hidden_key());
+        let values =
+            places.iter().chain(primary).map(|at| Expr::column(first + at, Type::of_head(&info.heads[*at])));
         let args = [sought].into_iter().chain(values).collect();
         let temporary =
             self.needs.tables.iter().any(|(_, it)| it.temporary && std::sync::Arc::ptr_eq(&it.info, &info));

@@ -66,7 +66,9 @@ impl Binder<'_, '_> {
     pub(super) fn folded(&self, expr: Expr) -> Expr {
         let small = |arg: &Expr| arg.as_constant().is_some();
         let grows = matches!(expr.op, Op::Cast(Target::Bytes { bytes_max: Some(_) }));
-        if grows || reads_clock(&expr) || !expr.args.iter().all(small) {
+        // `show_all_digits` may take the padding back.
+        let pads = matches!(expr.op, Op::Cast(Target::Scale(_)));
+        if grows || pads || reads_clock(&expr) || !expr.args.iter().all(small) {
             return expr;
         }
         match self.evaluated(&expr) {
@@ -82,7 +84,11 @@ impl Binder<'_, '_> {
     fn converted(&self, expr: Expr, target: Target) -> Expr {
         let made = of_cast(target, expr.ty.kind);
         let total = match target {
-            Target::Moment(_) | Target::Digits(_) | Target::Today(_) | Target::Year => false,
+            Target::Moment(_)
+            | Target::TimeOfText(_)
+            | Target::Digits(_)
+            | Target::Today(_)
+            | Target::Year => false,
             Target::Text { .. } => !expr.ty.is_bytes(),
             _ => true,
         };
@@ -110,6 +116,9 @@ impl Binder<'_, '_> {
                 if charset == Collation::BINARY.charset() =>
             {
                 target = Target::Bytes { bytes_max: chars_max };
+            }
+            (Target::Moment(kind), ColumnType::Text { .. }) if kind.is_time() && self.is_current() => {
+                target = Target::TimeOfText(kind);
             }
             (Target::Moment(kind), _) => self.dated(&mut expr, kind),
             (Target::Text { .. } | Target::Bytes { .. }, _) => expr = self.as_shown(expr),
@@ -228,6 +237,15 @@ impl Binder<'_, '_> {
             return expr;
         }
         self.converted(expr, Target::Shown { width, scale })
+    }
+
+    /// Converts a floating-point number to a text with as many digits as fit, whatever its scale is. A FLOAT of 1.1 becomes
+    /// 1.100000023841858.
+    pub(super) fn show_bits(&self, expr: &mut Expr, chars_max: u32) {
+        if expr.ty.kind == ColumnType::Float {
+            self.convert(expr, Target::Widened);
+        }
+        self.convert(expr, Target::Fitted { digits: DOUBLE_DIGITS, chars_max });
     }
 
     /// Converts a value to sort by. An ENUM or SET is sorted by its number.

@@ -133,6 +133,27 @@ impl Binder<'_, '_> {
         }
     }
 
+    /// IN and BETWEEN compare decimals and texts as doubles. A decimal on the left stays exact, so that its index can be
+    /// used, if a double has the digits of each text.
+    fn meet_texts(&mut self, parts: &mut [Expr]) {
+        let [number, others @ ..] = parts else { return };
+        let has_decimal = others.iter().any(|other| matches!(other.ty.kind, ColumnType::Decimal { .. }));
+        if number.ty.is_text() && !number.ty.is_null() && has_decimal && self.is_current() {
+            return self.convert(number, Target::Double);
+        }
+
+        let ColumnType::Decimal { digits, scale } = number.ty.kind else { return };
+        if u32::from(digits) <= f64::DIGITS || !self.is_current() {
+            return;
+        }
+
+        let is_short = |text: Datum| text.bytes() + usize::from(scale) <= f64::DIGITS as usize;
+        let mut texts = others.iter().filter(|other| other.ty.is_text() && !other.ty.is_null());
+        if texts.any(|text| !self.literal_value(text).is_some_and(is_short)) {
+            self.convert(number, Target::Double);
+        }
+    }
+
     pub(super) fn compare(&mut self, how: Comparison, left: Expr, right: Expr) -> Result<Expr, Error> {
         let mut sides = vec![left, right];
         let collation = self.alike(&mut sides, if how == Comparison::Eq { "=" } else { "comparison" })?;
@@ -276,6 +297,7 @@ impl Binder<'_, '_> {
             return Ok(self.comparison(Comparison::Eq, parts, collation));
         }
 
+        self.meet_texts(&mut parts);
         let frame = self.frames.last().expect("the statement has a frame");
         let hashed = parts.len() > HASHED_MIN
             && self.reach >= Reach::Session
@@ -300,6 +322,7 @@ impl Binder<'_, '_> {
         {
             parts[0] = self.cast(parts[0].take(), Target::Double)?;
         }
+        self.meet_texts(&mut parts);
         self.keep_digits(&mut parts);
         Ok(Expr::test(Op::Between(collation), parts).negated(not))
     }

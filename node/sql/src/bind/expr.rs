@@ -226,6 +226,13 @@ impl Binder<'_, '_> {
                 self.shifted("DATE_ADD", at, left)
             }
             (left, B::Assignment) => self.assign(left, right),
+            (tree, op) if let Some(how) = comparison(op) => {
+                let sides = [self.expr(tree)?, self.expr(right)?];
+                self.admit_compared(tree, &sides[1].ty)?;
+                self.admit_compared(right, &sides[0].ty)?;
+                let [left, right] = sides;
+                self.compare(how, left, right)
+            }
             (left, op) => {
                 let left = self.expr(left)?;
                 self.link(left, op, right)
@@ -286,12 +293,16 @@ impl Binder<'_, '_> {
             other => return unsupported(format!("operator {other}")),
         };
         let how = if let Op::Arith(how) = op { Some(how) } else { None };
+        let has_unsigned = [&left, &right].iter().any(|side| matches!(side.ty.kind, ColumnType::UInt { .. }));
         let is_inexact = |side: &Expr| digits(side.ty.kind).is_none();
         if how == Some(Arith::Whole) && self.is_current() && (is_inexact(&left) || is_inexact(&right)) {
-            return self.library_call(&crate::function::DECIMAL_DIV, vec![left, right]);
+            let quotient = self.library_call(&crate::function::DECIMAL_DIV, vec![left, right])?;
+            let checked =
+                |it: Expr| Expr::new(Op::Unsigned(self.shown(&it).into()), vec![it], Type::of(UBIGINT));
+            return Ok(if has_unsigned { checked(quotient) } else { quotient });
         }
         let mut kind = how.map_or(UBIGINT, |how| of_arith(how, left.ty.kind, right.ty.kind));
-        if how == Some(Arith::Whole) && kind == UBIGINT && self.is_current() {
+        if how == Some(Arith::Whole) && has_unsigned && self.is_current() {
             return self.library_call(&crate::function::UNSIGNED_DIV, vec![left, right]);
         }
         if how == Some(Arith::Sub)

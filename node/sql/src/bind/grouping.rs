@@ -4,7 +4,7 @@
 use crate::bind::select::Used;
 use crate::bind::tree::{Aggregate, Block, Grouping, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, refuse};
-use crate::expr::{ColumnId, Expr, Op};
+use crate::expr::{ColumnId, Expr, Op, SortKey};
 use crate::function::operators::Comparison;
 use crate::session::mode::SqlMode;
 use plait_store::Error;
@@ -16,7 +16,7 @@ impl Binder<'_, '_> {
         &mut self,
         block: &mut Block,
         keys: Vec<Expr>,
-        aggregates: Vec<(ColumnId, Aggregate)>,
+        mut aggregates: Vec<(ColumnId, Aggregate)>,
         rollup: bool,
         used: Used,
     ) -> Result<(), Error> {
@@ -63,10 +63,20 @@ impl Binder<'_, '_> {
             self.refuse_strays(block, &keys)?;
         }
 
+        let sorts_by_aggregate =
+            |key: &SortKey| key.expr.any(&mut |part| part.as_column().is_some_and(is_aggregate));
+        if block.order.iter().any(sorts_by_aggregate) && block.late().any(counts_rows) {
+            return crate::bind::unsupported(
+                "a variable that counts groups, with ORDER BY an aggregate (the servers count before they sort; use ROW_NUMBER)",
+            );
+        }
+
         // For ROLLUP, MariaDB sorts the rows by all bits of their keys.
         if !rollup {
+            self.round_stored(block, &keys, &mut aggregates);
             self.round_each(keys.iter_mut().map(|(_, key)| key));
         }
+        block.late_mut().for_each(|expr| self.widen_averages(expr, &mut aggregates));
         block.grouping = Some(Grouping { keys, aggregates, rollup: rollup.then(|| self.column()) });
         Ok(())
     }
@@ -89,6 +99,12 @@ impl Binder<'_, '_> {
             format!("Column '{name}' has no one value in a group: {rule} (sql_mode=only_full_group_by)");
         refuse(code, "42000", message)
     }
+}
+
+/// Returns whether an expression has an assignment such as `@n := @n + 1`.
+fn counts_rows(expr: &Expr) -> bool {
+    let reads_variable = |value: &Expr| value.any(&mut |part| matches!(part.op, Op::Variable(_)));
+    expr.any(&mut |part| matches!(part.op, Op::Assign(_)) && reads_variable(part))
 }
 
 /// The first column of an expression that can vary, outside of ANY_VALUE.

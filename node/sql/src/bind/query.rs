@@ -10,13 +10,17 @@ use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
-use plait_store::{ColumnHead, ColumnType, Error};
+use crate::function::types::width;
+use plait_store::{ColumnHead, ColumnType, Datum, Error};
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::cell::Cell;
 use std::rc::Rc;
 
 /// A query counts as this many levels of an expression, because it needs as much of the stack.
 pub const QUERY_LEVELS: usize = 3;
+
+/// MySQL reserves so many characters for the text of a FLOAT.
+const FLOAT_CHARS: u32 = 12;
 
 /// A bound query.
 #[derive(Debug)]
@@ -141,6 +145,15 @@ fn combined(left: Set, (op, all): Operator, right: Set) -> Set {
     if all { Set::Append(sets) } else { Set::Distinct(Box::new(Set::Append(sets))) }
 }
 
+/// The characters that MySQL reserves for a number with its sign; 0 for other types.
+fn chars_of_number(item: &Expr) -> u32 {
+    match item.as_constant().and_then(Datum::to_text) {
+        _ if !item.ty.is_number() => 0,
+        Some(text) => text.len() as u32 + 1,
+        None => width(item.ty.kind),
+    }
+}
+
 fn other_width<T>() -> Result<T, Error> {
     refuse(1222, "21000", "The used SELECT statements have a different number of columns")
 }
@@ -263,7 +276,17 @@ impl Binder<'_, '_> {
             self.align_instants(&mut items);
             let ty = widest(items.iter().map(|item| &item.ty), "UNION")?;
             let ty = self.scaled(ty, items.iter().map(|item| &item.ty), None);
+            let texts = items.iter().filter(|item| !item.ty.is_number());
+            let chars_max = texts.map(|item| width(item.ty.kind)).max().unwrap_or(0);
+            let decimal_chars = items.iter().map(|item| chars_of_number(item)).max().unwrap_or(0);
             for item in items {
+                match item.ty.kind {
+                    ColumnType::Float if ty.is_text() => self.show_bits(item, chars_max.max(FLOAT_CHARS)),
+                    ColumnType::Decimal { .. } if ty.is_text() => {
+                        self.show_all_digits(item, Some(chars_max.max(decimal_chars)))
+                    }
+                    _ => {}
+                }
                 self.widen(item, &ty);
                 self.round_to_scale(item, &ty);
             }

@@ -279,6 +279,7 @@ impl Binder<'_, '_> {
     }
 
     fn one_item(&mut self, tree: &Ast, name: String) -> Result<ColumnHead, Error> {
+        self.admit_shown(tree)?;
         let (expr, head) = match bare(tree) {
             Ast::Identifier(name) if !super::expr::is_call(name) => {
                 self.name(std::slice::from_ref(name), true)?

@@ -7,7 +7,7 @@ use crate::bind::call::wrong_count;
 use crate::bind::{Binder, Reach, cluster, refuse};
 use crate::expr::{Expr, Op, Strength, Type};
 use plait_base::{BootEpoch, ProposalId, Seqno, Slot};
-use plait_store::{Datum, Error};
+use plait_store::{Charset, Datum, Error};
 use sqlparser::ast::{Expr as Ast, Ident};
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl Binder<'_, '_> {
             Some(_) => self.session_value(name, &values)?,
             None => self.asks.value(name, &values, self.env.ctx)?,
         };
-        let mut value = self.constant(datum, Strength::System);
+        let mut value = self.of_system(datum);
         if name == "LAST_INSERT_ID" && self.assigns && self.reach >= Reach::Session {
             return self.library_call(&crate::function::CURRENT_INSERT_ID, vec![value]).map(Some);
         }
@@ -109,12 +109,27 @@ impl Binder<'_, '_> {
             }
             _ => return Ok(self.user_variable(&whole[1..])),
         };
-        Ok(self.constant(datum, Strength::System))
+        Ok(self.of_system(datum))
+    }
+
+    /// A value that the server itself gives. Its texts are utf8mb3.
+    fn of_system(&self, datum: Datum<'static>) -> Expr {
+        let (value, charset) = (Expr::constant(datum), Charset::Utf8mb3);
+        let is_bytewise = self.env.vars.client.collation.is_bytewise();
+        let collation = if is_bytewise { charset.bin_collation() } else { charset.default_collation() };
+        Expr { ty: value.ty.clone().collated(collation, Strength::System), ..value }
     }
 
     fn user_variable(&mut self, name: &str) -> Expr {
         let mut value = self.constant(self.env.vars.user_var(name), Strength::System);
         value.ty.nullable = true;
+        // In the servers, every variable is as firm as a column. Here a literal's is not, because drivers for MySQL 8 choose
+        // another collation than the default of tables.
+        if let Some((collation, strength)) =
+            self.env.vars.user_var_type(name).filter(|it| it.1 < Strength::Literal)
+        {
+            value.ty = value.ty.collated(collation, strength.max(Strength::Column));
+        }
         if !self.assigns {
             return value;
         }

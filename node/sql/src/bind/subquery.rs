@@ -172,6 +172,19 @@ impl Binder<'_, '_> {
         Ok(self.subquery(Subquery { frame, block, answer: Answer::Value(at) }, Vec::new(), ty))
     }
 
+    /// The value of a subquery such as `(SELECT 2)`.
+    pub(super) fn sole_constant(&self, expr: &Expr) -> Option<Expr> {
+        let Op::Subquery(at) = expr.op else { return None };
+        let Subquery { block, answer: Answer::Value(item), .. } = &self.annex.subqueries[at] else {
+            return None;
+        };
+
+        let has_no_filter =
+            block.joins.conditions.is_empty() && block.having.is_empty() && block.limit.is_none();
+        let is_one_row = block.joins.parts.is_empty() && has_no_filter;
+        Some(&block.items[*item]).filter(|item| is_one_row && item.as_constant().is_some()).cloned()
+    }
+
     /// `sought IN (query)`.
     fn contains(&mut self, sought: &Ast, query: &ast::Query) -> Result<Expr, Error> {
         let mut sought = self.sought(sought)?;

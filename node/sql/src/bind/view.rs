@@ -41,6 +41,7 @@ pub fn completed(env: &mut Env<'_>, text: &str, kept: Rc<[String]>) -> Result<Co
     let mut bind = |text: &str| {
         let mut binder = Binder::new(env, Reach::Tables);
         binder.findings = Some(Findings::default());
+        binder.is_stored_view = !kept.is_empty();
         let heads = binder.stored_query(text, Rc::clone(&kept))?.heads;
         let text = complete::query(text, &binder.findings.unwrap_or_default());
         let reads = binder.needs.tables.into_iter().map(|(name, _)| name).collect();

@@ -4,7 +4,7 @@ use crate::bind::scope::{Names, Offer, Values};
 use crate::bind::select::Tail;
 use crate::bind::stored::Target;
 use crate::bind::tree::{Block, Joins, Source, Table};
-use crate::bind::{Binder, Query, refuse, unsupported};
+use crate::bind::{Binder, Query, Reach, refuse, unsupported};
 use crate::expr::{ColumnId, Expr, Type};
 use crate::function::Target as Cast;
 use crate::parse::name::TableRef;
@@ -85,6 +85,8 @@ pub struct Change {
     pub ignore: bool,
     /// True if the query can find a row more than once.
     pub joined: bool,
+    /// True if each row is changed before the next is looked for, so that a stored function in the WHERE sees that.
+    pub is_streamed: bool,
     /// The columns that the assignments read, if those are evaluated only when their row is written.
     pub late: Option<Vec<ColumnId>>,
     pub addition: Option<crate::contention::addition::Shape>,
@@ -352,7 +354,21 @@ impl Binder<'_, '_> {
     }
 
     pub(super) fn for_column(&mut self, mut value: Expr, column: &Column) -> Result<Expr, Error> {
+        let is_varchar =
+            column.members.is_none() && column.form != Form::Tiny && !crate::ddl::long(column.kind);
         match (value.ty.kind, column.kind) {
+            (ColumnType::Float | ColumnType::Double, ColumnType::Text { chars_max })
+                if matches!(value.ty.form, Form::Scaled { .. })
+                    && is_varchar
+                    && self.reach >= Reach::Session =>
+            {
+                self.show_bits(&mut value, chars_max);
+            }
+            (ColumnType::Decimal { .. }, ColumnType::Text { .. })
+                if column.members.is_none() && !value.args.is_empty() && self.reach >= Reach::Session =>
+            {
+                self.show_all_digits(&mut value, None);
+            }
             (from, _) if !is_moment(from) => {}
             _ if column.form == Form::Year => value = self.call("YEAR", vec![self.zoned(value)])?,
             (ColumnType::Date, to) if to.is_time() => {
@@ -464,6 +480,7 @@ impl Binder<'_, '_> {
                 set: None,
                 ignore: choice.ignore,
                 joined,
+                is_streamed: false,
                 late: None,
                 addition: None,
             };
@@ -492,6 +509,7 @@ impl Binder<'_, '_> {
                 binder.carry(values, change.tables[0].key, &mut read);
                 change.late = Some(read);
             }
+            change.is_streamed = can_stream(&change, &block);
             block.items = kept.into_iter().map(|id| Expr::column(id, Type::truth())).collect();
             change.addition = crate::contention::addition::Shape::of(&change, &block, binder.frame());
             Ok((Effect::Change(Box::new(change)), block))
@@ -566,6 +584,20 @@ impl Binder<'_, '_> {
         }
         Ok(())
     }
+}
+
+/// Returns whether a change needs streaming, and each of its rows keeps its primary key.
+fn can_stream(change: &Change, block: &Block) -> bool {
+    let target = &change.tables[0].target;
+    let primary = &target.table.info.def.primary;
+    let computed = target.generated.iter().map(|(at, _)| *at);
+    let mut written = change.set.iter().flatten().map(|assignment| assignment.column).chain(computed);
+
+    !change.joined
+        && block.order.is_empty()
+        && block.joins.conditions.iter().any(Expr::calls_stored_function)
+        && target.triggers.is_empty()
+        && !written.any(|at| primary.contains(&at))
 }
 
 fn place_of(info: &TableInfo, name: &str) -> Result<usize, Error> {

@@ -10,6 +10,7 @@ use crate::bind::unsupported;
 use crate::ddl::hidden;
 use crate::expr::{Expr, Op};
 use crate::parse::rules::ExpressionRules;
+use plait_base::lexer::Lexer;
 use plait_store::{Error, TableDef, Zone};
 
 /// For each column, its expression in `zone` if that can have another value than in UTC.
@@ -35,6 +36,10 @@ fn follows_zone(expr: &Expr, local_columns: &[Option<Expr>]) -> bool {
     expr.any(&mut |part| {
         matches!(part.op, Op::Zoned(_)) || reads_clock(part) || part.as_column().is_some_and(is_local)
     })
+}
+
+fn has_name(sql: &str, name: &str) -> bool {
+    Lexer::new(sql).any(|token| sql[token.start..token.end].trim_matches('`').eq_ignore_ascii_case(name))
 }
 
 fn some_other_zone() -> Zone {
@@ -69,6 +74,11 @@ pub fn admit(def: &TableDef, zone: &Zone) -> Result<(), Error> {
         let is_unique = unique.flat_map(|index| &index.parts).any(|part| part.column == at);
         if column.generated.as_ref().is_some_and(|it| (it.stored || is_unique) && is_current(&it.text)) {
             return refuse(format!("a STORED or unique {}", hidden::shown(column)));
+        }
+
+        let is_in_trigger = def.triggers.iter().any(|trigger| has_name(&trigger.body, &column.name));
+        if is_in_trigger && column.generated.as_ref().is_some_and(|it| is_current(&it.text)) {
+            return refuse(format!("a trigger that reads the {}", hidden::shown(column)));
         }
     }
 

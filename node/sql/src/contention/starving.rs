@@ -63,6 +63,7 @@ impl Session {
                     tables: tables.map(|(name, mode)| (name.to_owned(), mode)).collect(),
                     wait: patience(&self.vars),
                     if_exists: true,
+                    aliases: Vec::new(),
                 };
                 self.vars.restore(&working.before);
                 job.results.truncate(working.results_before);

@@ -26,7 +26,7 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     p.want("LOCK")?;
     p.eat_one(&["TABLES", "TABLE"]);
 
-    let mut tables = Vec::new();
+    let (mut tables, mut aliases) = (Vec::new(), Vec::new());
     for (table, mode) in p.list(item)? {
         let database = vars.database_or_selected(table.database.as_deref())?;
         // The system's tables are computed, and a dump of all databases reads them.
@@ -36,6 +36,7 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
         vars.may(Privilege::LOCK_TABLES, database, None)?;
         vars.may_stored(Privilege::SELECT, &table)?;
         tables.push((vars.table(&table)?, mode));
+        aliases.push((vars.table(&table)?, table.alias));
     }
     // Nobody else can see a temporary table.
     tables.retain(|(name, _)| vars.temporary.table(name).is_none());
@@ -47,15 +48,15 @@ pub(crate) fn lock(tokens: &mut Tokens, vars: &Vars) -> Result<Action, Error> {
     } else {
         patience(vars)
     };
-    p.end().map(|()| aside(Ask::LockTables { tables, wait, if_exists: false }))
+    p.end().map(|()| aside(Ask::LockTables { tables, wait, if_exists: false, aliases }))
 }
 
 /// Reads `table [[AS] alias] mode`.
 fn item(p: &mut Parser<'_>) -> Result<(TableRef, LockMode), Error> {
     const MODES: [&str; 5] = ["READ LOCAL", "READ", "LOW_PRIORITY WRITE", "WRITE CONCURRENT", "WRITE"];
-    let table = p.table()?;
+    let mut table = p.table()?;
     if p.eat("AS") || p.at_name() && !MODES.iter().any(|mode| p.at(mode)) {
-        p.name()?;
+        table.alias = p.name()?;
     }
     let words = p.eat_one(&MODES).ok_or_else(|| p.unexpected("READ or WRITE"))?;
     Ok((table, if words.starts_with("READ") { LockMode::TableRead } else { LockMode::TableWrite }))
@@ -101,8 +102,12 @@ pub(crate) fn patience(vars: &Vars) -> Duration {
 pub(crate) fn admit(needs: &Needs, written: &[&Table], env: &Env<'_>) -> Result<(), Error> {
     let used = || needs.tables.iter().map(|(_, it)| it).filter(|it| !it.temporary && !it.info.is_view());
     let mode = |table: &Table| env.vars.locks.mode_of(&locked_as(table.info.name(), env));
-    if let Some(table) = used().find(|table| mode(table).is_none()) {
-        let name = names::bare(table.info.name());
+    let lacks_lock = used().find(|table| mode(table).is_none()).map(|table| names::bare(table.info.name()));
+    let lacks_alias = needs.aliases.iter().find(|(info, alias)| {
+        let mut locked = env.vars.locks.aliases.iter().filter(|(table, _)| table == info.name()).peekable();
+        locked.peek().is_some() && locked.all(|(_, locked_as)| locked_as != alias)
+    });
+    if let Some(name) = lacks_lock.or(lacks_alias.map(|(_, alias)| alias.as_str())) {
         return refuse(1100, "HY000", format!("Table '{name}' was not locked with LOCK TABLES"));
     }
 

@@ -9,6 +9,7 @@ use crate::ddl::column::{collate, defined};
 use crate::ddl::draft::{Draft, size};
 use crate::ddl::{database, hidden, long, not_agreed, refuse};
 use crate::function::Checks;
+use crate::function::types::width;
 use crate::parse::alter::{AlterTable, Change, Dropped, Position};
 use crate::parse::column::{ColumnSyntax, DefaultValue};
 use crate::parse::expression::{mentions, with_names};
@@ -18,7 +19,8 @@ use crate::write::stamp;
 use plait_store::convert::implicit_default;
 use plait_store::op::Source;
 use plait_store::{
-    Check, Error, Form, Op, PRIMARY, TableDef, Value, catalogue, changed_columns, foreign, names, rename,
+    Check, ColumnType, Error, Form, Op, PRIMARY, TableDef, Value, catalogue, changed_columns, foreign, names,
+    rename,
 };
 
 pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, Error> {
@@ -56,7 +58,7 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
         super::innodb::admit_without_copy(manner, old, &def, &cells)?;
     }
     if it.store.rows_about(info.id) > 0 {
-        check_conversions(old, &def, &cells)?;
+        check_conversions(old, &def, &cells, it.vars.mode())?;
     }
     if let Some(at) = def.auto_increment {
         def.numbers_zeros = matches!(cells[at], Source::Column(from) if old.auto_increment != Some(from))
@@ -90,13 +92,19 @@ pub fn planned(it: &mut Planner<'_>, alter: &AlterTable) -> Result<Option<Op>, E
 }
 
 /// Refuses the changes of a type that would give other values than in MySQL.
-fn check_conversions(old: &TableDef, new: &TableDef, cells: &[Source]) -> Result<(), Error> {
+fn check_conversions(old: &TableDef, new: &TableDef, cells: &[Source], mode: SqlMode) -> Result<(), Error> {
     for (cell, to) in cells.iter().zip(&new.columns) {
         let Source::Column(at) = *cell else { continue };
         let from = &old.columns[at];
+        let is_float = matches!(from.kind, ColumnType::Float | ColumnType::Double);
+        let is_short = to.members.is_none() && size(to.kind).is_some_and(|size| size < width(from.kind));
         let what = match (from.form, to.form) {
             (_, Form::Year) if plait_store::is_moment(from.kind) => "a date or time into a YEAR",
             (Form::Bit(_), form) if long(to.kind) || form == Form::Tiny => "a BIT into a TEXT or BLOB",
+            (_, Form::Bit(_)) if size(from.kind).is_some() && from.members.is_none() => "a string into a BIT",
+            _ if is_float && is_short && !mode.strict() => {
+                "a FLOAT or DOUBLE into a short text without strict mode"
+            }
             _ => continue,
         };
         return crate::parse::cursor::unsupported(format!(

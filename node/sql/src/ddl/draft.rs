@@ -24,6 +24,8 @@ pub struct Draft {
     is_mixed: bool,
     /// True if the table may have what InnoDB refuses, because it has that already or comes from a backup.
     is_beyond_innodb: bool,
+    /// The options of the statement.
+    options: Options,
     /// For each new foreign key: its position, and the name of the index to create for it.
     foreign: Vec<(usize, Option<String>)>,
     /// New expressions, each with the name of its column, if any. They may refer to columns that are defined later.
@@ -78,6 +80,7 @@ impl Draft {
 
     /// Applies table options. `outer` is the collation that stays if they name none.
     pub fn options(&mut self, options: &Options, outer: Collation, vars: &mut Vars) -> Result<(), Error> {
+        self.options = options.clone();
         self.def.collation = vars.defaults().resolve(options.declared, outer)?;
         if let Some(comment) = &options.comment {
             self.def.comment.clone_from(comment);
@@ -229,6 +232,9 @@ impl Draft {
             let column = self.key_column(&part.column)?;
             // No function searches by position, so a SPATIAL key is an ordinary one of the first bytes. MySQL shows it so.
             match (matches!(self.def.columns[column].form, Form::Geometry { .. }), key.kind) {
+                (true, KeyKind::Spatial) if self.def.columns[column].nullable && !self.is_beyond_innodb => {
+                    return Err(refuse(1252, "42000", "All parts of a SPATIAL index must be NOT NULL"));
+                }
                 (true, KeyKind::Spatial | KeyKind::Plain) if key.parts.len() == 1 => {
                     return Ok(IndexPart { column, prefix: 32, desc: false });
                 }
@@ -371,7 +377,13 @@ impl Draft {
 
     /// Checks and returns the definition.
     pub fn finished(mut self, vars: &Vars) -> Result<TableDef, Error> {
+        let older_keys = self.def.foreign.len() - self.foreign.len();
         self.keys_of_foreign()?;
+        // Such an engine keeps only the index of a foreign key.
+        let has_other_engine = self.options.has_engine(&ENGINES[1..]);
+        if has_other_engine {
+            self.def.foreign.truncate(older_keys);
+        }
         self.write_expressions(vars.mode())?;
         let mut def = self.def;
         hidden::typed(&mut def)?;
@@ -388,6 +400,9 @@ impl Draft {
         }
         if let Some(at) = def.auto_increment {
             if !index::leads(&def, at) {
+                if has_other_engine && primary.iter().any(|part| part.column == at) {
+                    return unsupported("an AUTO_INCREMENT column that counts within each group of its key");
+                }
                 return Err(one_auto_column());
             }
             def.columns[at].nullable = false;
@@ -399,6 +414,7 @@ impl Draft {
         }
         if !self.is_beyond_innodb {
             innodb::admit(&def)?;
+            innodb::admit_options(&def, &self.options, vars.number("innodb_strict_mode") == 1)?;
         }
         crate::bind::stored::check_computed(&def)?;
         crate::bind::zoned::admit(&def, vars.zone())?;

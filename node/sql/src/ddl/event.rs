@@ -28,7 +28,7 @@ pub(crate) fn plan(event: &EventStatement, vars: &mut Vars) -> Result<Action, Er
     // phpMyAdmin and Adminer write no version comments. They set this mode, and copy what SHOW CREATE EVENT prints.
     let is_exported = event.has_completion && vars.mode().has(SqlMode::NO_AUTO_VALUE_ON_ZERO);
     let is_of_dump = event.creates && (event.is_in_version_comment || is_exported);
-    if event.enables && !is_of_dump {
+    if (event.enables || event.creates) && !is_of_dump {
         let verb = if event.creates { "CREATE" } else { "ALTER" };
         return Err(never_runs(&format!("{verb} EVENT {database}.{name}")));
     }

@@ -2,13 +2,15 @@
 //!
 //! Only a statement that brings such a thing in is refused. A table that an older release has made, or its backup, may have it.
 
-use crate::ddl::refuse;
+use crate::ddl::{ENGINES, long, refuse};
 use crate::parse::expression::mentions;
+use crate::parse::table::Options;
 use plait_store::op::Source;
-use plait_store::{Column, ColumnType, Error, IndexPart, Referential, TableDef};
+use plait_store::{Column, ColumnType, Error, Form, IndexPart, Referential, TableDef};
 use std::mem::discriminant;
 
 const KEY_BYTES_MAX: u64 = 3072;
+const COMPACT_PART_BYTES_MAX: u64 = 767;
 
 pub fn admit(def: &TableDef) -> Result<(), Error> {
     // MariaDB hashes a long unique key, and cuts a long key of one column.
@@ -24,6 +26,35 @@ pub fn admit(def: &TableDef) -> Result<(), Error> {
         return Err(refuse(3106, "HY000", format!("'{what}' is not supported for generated columns.")));
     }
     admit_cascades(def)
+}
+
+/// Refuses a table that does not fit its engine or its options. `is_strict` is `innodb_strict_mode`.
+pub fn admit_options(def: &TableDef, options: &Options, is_strict: bool) -> Result<(), Error> {
+    let is_blob = |column: &Column| long(column.kind) || column.form == Form::Tiny;
+    if options.has_engine(&["MEMORY", "HEAP"]) && def.visible().iter().any(is_blob) {
+        return Err(refuse(1163, "42000", "The used table type doesn't support BLOB/TEXT columns"));
+    }
+    if options.has_engine(&ENGINES[1..]) {
+        return Ok(());
+    }
+
+    let has_short_keys = matches!(options.physical("ROW_FORMAT").as_deref(), Some("COMPACT" | "REDUNDANT"));
+    let is_long = |part: &IndexPart| string_bytes(def, std::slice::from_ref(part)) > COMPACT_PART_BYTES_MAX;
+    let indexed = def.indexes.iter().filter(|it| !it.fulltext).flat_map(|index| &index.parts);
+    if has_short_keys && indexed.chain(&def.primary_key()).any(is_long) {
+        let message =
+            format!("Index column size too large. The maximum column size is {COMPACT_PART_BYTES_MAX} bytes");
+        return Err(refuse(1709, "HY000", message));
+    }
+
+    match options.physical("KEY_BLOCK_SIZE") {
+        Some(size) if is_strict && !["0", "1", "2", "4", "8", "16"].contains(&size.as_str()) => Err(refuse(
+            1031,
+            "HY000",
+            format!("InnoDB has no KEY_BLOCK_SIZE of {size}; use 1, 2, 4, 8 or 16"),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// The greatest size of the strings in a key.

@@ -133,7 +133,11 @@ impl Cx<'_, '_> {
             Op::Variable(name) => Ok(self.env.vars.user_var(name)),
             Op::Assign(name) => {
                 let datum = expr.args[0].eval(row, self)?.into_owned();
-                self.env.vars.set_user_var(name, datum.clone())?;
+                self.env.vars.set_user_var(
+                    name,
+                    datum.clone(),
+                    (expr.ty.text_collation(), expr.ty.strength),
+                )?;
                 Ok(datum)
             }
             Op::InList(at, equality) => self.in_list(*at, *equality, &expr.args, row),

@@ -10,7 +10,7 @@ use crate::execute::eval::{Evaluated, values};
 use crate::execute::{Cx, Stop};
 use crate::expr::Expr;
 use plait_store::fulltext::{Parser, collation, is_letter};
-use plait_store::{Collation, Datum, Error, Locking, Scan, Value, Walk};
+use plait_store::{Collation, Datum, Error, Locking, Scan, Txn, Value, Walk};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -229,8 +229,27 @@ impl Document {
     }
 }
 
+/// Returns whether the transaction has given the row with this primary key its texts. InnoDB indexes those at the commit.
+fn is_uncommitted(search: &Search, primary: &[Datum], txn: &Txn) -> Result<bool, Error> {
+    let info = &search.table.info;
+    if search.table.temporary || !txn.written().any(|(table, _)| table == info.name()) {
+        return Ok(false);
+    }
+    if info.hidden_key() {
+        return unsupported(
+            "MATCH in a transaction that has written the table, unless that has a primary key",
+        );
+    }
+
+    let mut row = vec![Value::Null; info.def.columns.len()];
+    for (at, datum) in info.def.primary.iter().zip(primary) {
+        row[*at] = datum.clone().into_value();
+    }
+    Ok(txn.has_new_texts(info, search.index, &info.key_of(&row)))
+}
+
 impl Cx<'_, '_> {
-    /// The value of MATCH. The operands are the sought text and the row's texts.
+    /// The value of MATCH. The operands are the sought text, the row's texts, and its primary key.
     pub(super) fn relevance(&mut self, at: usize, args: &[Expr], row: &[Value]) -> Evaluated<'static> {
         let (search, args) = (&self.annex.searches[at], values(args, row, self)?);
         self.arrived();
@@ -257,7 +276,8 @@ impl Cx<'_, '_> {
             }
             counts.extend(counting.take().map(|(_, count)| count));
         }
-        let texts: Vec<_> = args[1..].iter().filter_map(Datum::to_text).collect();
+        let (texts, primary) = args[1..].split_at(search.table.info.def.indexes[search.index].parts.len());
+        let texts: Vec<_> = texts.iter().filter_map(Datum::to_text).collect();
 
         let (collation, all) = (
             collation(&search.table.info, &search.table.info.def.indexes[search.index]),
@@ -281,6 +301,9 @@ impl Cx<'_, '_> {
         };
         read.ranks = read.times.iter().zip(&*counts).map(rank).collect();
         let rank = read.rank(&parsed.terms);
+        if rank.is_some() && is_uncommitted(search, primary, self.env.reader(&search.table).0)? {
+            return Ok(Datum::Double(0.0));
+        }
         // InnoDB calculates with 32 bits.
         Ok(Datum::Double(rank.map_or(0.0, |rank| f64::from(rank as f32))))
     }

@@ -6,8 +6,9 @@ use crate::execute::sort::push_keys;
 use crate::execute::tally::Tally;
 use crate::execute::{Cursor, Cx, Operator, Stop};
 use crate::function::operators::negated;
+use crate::function::out_of_range;
 use crate::plan::tree;
-use plait_store::{Datum, Error, Number, Value};
+use plait_store::{ColumnType, Datum, Error, Number, Value};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -73,6 +74,26 @@ fn shifted(from: Number, distance: Number) -> Number {
     exact.map_or_else(|| Number::Double(from.to_f64() + distance.to_f64()), Number::Dec)
 }
 
+/// Fails if a frame of the row with this number ends beyond 64 bits, or an unsigned one below zero.
+fn admit_edges(window: &crate::bind::tree::Window, number: &Datum) -> Result<(), Error> {
+    let key = &window.order[0];
+    let (name, range) = match key.expr.ty.kind {
+        ColumnType::Int { .. } => ("BIGINT", i64::MIN.into()..=i128::from(i64::MAX)),
+        ColumnType::UInt { .. } => ("BIGINT UNSIGNED", 0..=u64::MAX.into()),
+        _ => return Ok(()),
+    };
+    let Some(from) = number.exact().map(|n| n.whole()) else { return Ok(()) };
+
+    for bound in window.calls.iter().flat_map(|call| [call.start, call.end]) {
+        let Bound::Range(Number::Int(distance)) = bound else { continue };
+        let distance = if key.descending { -i128::from(distance) } else { distance.into() };
+        if !range.contains(&(from + distance)) {
+            return Err(out_of_range(name, &format!("{from} + {distance}")));
+        }
+    }
+    Ok(())
+}
+
 impl Window {
     pub fn new(plan: Arc<tree::Windowed>, input: Cursor, cx: &Cx<'_, '_>) -> Window {
         let (peers, starts, keys, values, tallies) = Default::default();
@@ -132,7 +153,9 @@ impl Window {
             if self.peers.is_empty() || keys[1] != self.keys[1] {
                 self.starts.push(self.peers.len());
                 if let Some(numbers) = &mut self.numbers {
-                    numbers.push(&plan.window.order[0].expr.pure(row, cx.checks)?)?;
+                    let number = plan.window.order[0].expr.pure(row, cx.checks)?;
+                    admit_edges(&plan.window, &number)?;
+                    numbers.push(&number)?;
                 }
             }
             self.peers.push(self.starts.len() as u32 - 1);

@@ -51,6 +51,10 @@ pub enum Target {
     },
     /// A decimal, shown with the given number of digits after the point.
     Scale(u8),
+    /// A decimal as a text, also with the digits that it does not show. What does not fit is cut off.
+    AllDigits {
+        chars_max: Option<u32>,
+    },
     /// A number as its column shows it: with `scale` digits after the point, and filled with zeros to `width`.
     Shown {
         width: u8,
@@ -62,6 +66,8 @@ pub enum Target {
         chars_max: u32,
     },
     Moment(ColumnType),
+    /// A text as a TIME of this type. Unlike a DATE, a text with only a date is read by its first number.
+    TimeOfText(ColumnType),
     /// Like `Moment`, but a value that is no date becomes the zero date.
     DateOrZero(ColumnType),
     /// A TIME as a date or date-time, counted from the start of the statement's day.
@@ -88,6 +94,16 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
             Datum::Dec(n) => Datum::Dec(n.showing(scale)),
             other => other.clone(),
         },
+        Target::AllDigits { chars_max } => {
+            let mut text = match datum {
+                // In MySQL, a quotient of zero has no digits after its point.
+                Datum::Dec(n) if n.is_zero() && n.hides() => "0".to_owned(),
+                Datum::Dec(n) => n.whole_shown().to_string(),
+                other => or_null!(other.to_text()).into_owned(),
+            };
+            text.truncate(chars_max.map_or(usize::MAX, |max| max as usize));
+            Datum::text(text)
+        }
         Target::Double => Datum::Double(or_null!(checks.number(datum)?).to_f64()),
         Target::Widened => Datum::Double((or_null!(checks.number(datum)?).to_f64() as f32).into()),
         Target::Rounded(scale) => {
@@ -105,6 +121,9 @@ pub fn cast<'a>(target: Target, datum: &'a Datum<'a>, checks: &Checks) -> Evalua
         Target::Bytes { bytes_max } => bytes(bytes_max, datum, checks)?,
         Target::Moment(kind) if kind.is_time() => {
             dates::clock::kept(or_null!(dates::clock::read(datum, checks)?), kind.fraction(), checks)?
+        }
+        Target::TimeOfText(kind) => {
+            dates::clock::kept(or_null!(dates::clock::read_text(datum, checks)?), kind.fraction(), checks)?
         }
         Target::Moment(kind) => Datum::text(or_null!(or_null!(dates::read(datum, checks)?).kept(kind))),
         Target::DateOrZero(kind) => {

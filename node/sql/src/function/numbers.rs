@@ -61,7 +61,7 @@ pub static DECIMAL_DIV: Function = numeric("DIV", 2, 2, INT, |args, cx| {
     arith(Arith::Whole, &exact(&args[0], a), &exact(&args[1], b), cx)
 });
 
-/// `DIV` of two integers in a query, if one of them is unsigned. The result is unsigned too.
+/// `DIV` of two exact numbers in a query, if one of them is unsigned. The result is unsigned too.
 pub static UNSIGNED_DIV: Function = numeric("DIV", 2, 2, Yields::Kind(UBIGINT), |args, cx| {
     if let [Datum::Int(a @ 0..), Datum::Int(b @ 1..)] = args {
         return Ok(Datum::Int(a / b));

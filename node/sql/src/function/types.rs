@@ -63,8 +63,9 @@ pub fn of_cast(target: Target, inner: ColumnType) -> Yielded {
     Yielded::from(match target {
         Target::Signed | Target::SameBits => BIGINT,
         Target::Unsigned => UBIGINT,
-        Target::Fitted { .. } => ColumnType::Text { chars_max: width(inner) },
+        Target::Fitted { .. } | Target::AllDigits { .. } => ColumnType::Text { chars_max: width(inner) },
         Target::Moment(kind)
+        | Target::TimeOfText(kind)
         | Target::DateOrZero(kind)
         | Target::Today(kind)
         | Target::Instant(kind)

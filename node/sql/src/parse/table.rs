@@ -172,6 +172,15 @@ fn at_query(p: &Parser<'_>) -> bool {
 }
 
 impl Options {
+    pub fn has_engine(&self, names: &[&str]) -> bool {
+        self.engine.as_ref().is_some_and(|engine| names.iter().any(|name| name.eq_ignore_ascii_case(engine)))
+    }
+
+    /// The value of an option of storage, in upper case.
+    pub fn physical(&self, name: &str) -> Option<String> {
+        self.physical.iter().rfind(|(own, _)| *own == name).map(|(_, value)| value.to_ascii_uppercase())
+    }
+
     /// Takes one option; false if none comes next.
     pub fn eat(&mut self, p: &mut Parser<'_>) -> Result<bool, Error> {
         if p.eat("DEFAULT") {

@@ -107,6 +107,10 @@ impl Raised {
     /// The number of the handler for this condition at an instruction. The innermost block decides, in it the most exact
     /// condition, and then the first declaration.
     pub fn handler(&self, handlers: &[Handler], instruction: usize) -> Option<usize> {
+        // As in the servers, no handler takes a duplicate that a cascade causes.
+        if self.error.code().0 == 1761 {
+            return None;
+        }
         let rank = |(at, handler): (usize, &Handler)| {
             let is_retry =
                 |it: &&Condition| handler.exits && matches!(it, Condition::Code(_) | Condition::State(_));

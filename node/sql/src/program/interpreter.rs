@@ -3,6 +3,7 @@
 use crate::bind::refuse;
 use crate::execute::held::Packed;
 use crate::execute::{Cx, locking};
+use crate::expr::Type;
 use crate::function::Checks;
 use crate::parse::program::{Kind, parse};
 use crate::parse::syntax::{Receiver, Variable, What};
@@ -76,16 +77,18 @@ pub enum Next {
 pub fn assign(
     variable: &Variable,
     datum: Datum,
-    from: ColumnType,
+    from: &Type,
     checks: &Checks,
     vars: &mut Vars,
 ) -> Result<(), Error> {
     match (variable, &vars.locals.program) {
-        (Variable::User(name), _) => vars.set_user_var(name, checks.local(datum, from)),
+        (Variable::User(name), _) => {
+            vars.set_user_var(name, checks.local(datum, from.kind), (from.text_collation(), from.strength))
+        }
         (Variable::Parameter, _) => Ok(()),
         (Variable::Local(at), program) => {
             let program = program.as_ref().expect("only a program has local variables");
-            let value = convert(&program.locals[*at], datum, from, checks, 1);
+            let value = convert(&program.locals[*at], datum, from.kind, checks, 1);
             // As in MySQL, a variable that has refused a value is NULL.
             if value.is_err() && *at >= program.row_values {
                 vars.locals.values[*at] = Value::Null;
@@ -170,14 +173,14 @@ impl Activation {
     /// Sets variables to values, each with its type.
     fn deliver(
         &mut self,
-        pairs: impl Iterator<Item = (Variable, (Value, ColumnType))>,
+        pairs: impl Iterator<Item = (Variable, (Value, Type))>,
         vars: &mut Vars,
     ) -> Result<(), Error> {
         let checks =
             Checks::new(true, self.program.mode.conversion(), vars.zone().clone(), Default::default(), 0);
         self.exchange(vars);
         let delivered = { pairs }.try_for_each(|(variable, (value, from))| {
-            assign(&variable, Datum::of(&value), from, &checks, vars)
+            assign(&variable, Datum::of(&value), &from, &checks, vars)
         });
         self.exchange(vars);
         delivered
@@ -250,7 +253,7 @@ impl Activation {
         let mut row = vec![Value::Null; kinds.len()];
         rows.restore(*fetched, &mut row, 0..kinds.len());
         *fetched += 1;
-        let row = row.into_iter().zip(kinds.clone());
+        let row = row.into_iter().zip(kinds.clone().into_iter().map(Type::of));
         self.deliver(variables.iter().cloned().zip(row), vars)
     }
 
@@ -385,7 +388,7 @@ impl Interpreter {
             let head = ColumnHead { table: OUT_PARAMETERS.into(), ..ColumnHead::of(&program.locals[*at]) };
             self.parameters.push((ColumnHead { not_null: false, ..head }, locals.values[*at].clone()));
         }
-        let typed = |at: usize| (locals.values[at].clone(), program.locals[at].kind);
+        let typed = |at: usize| (locals.values[at].clone(), Type::of_column(&program.locals[at]));
         let values = outs.into_iter().map(|(at, variable)| (variable, typed(at)));
         let caller = self.top();
         caller.deliver(values, vars)?;

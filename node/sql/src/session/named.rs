@@ -67,6 +67,8 @@ pub(crate) enum Ask {
         wait: Duration,
         /// Passes over a table that is gone. A statement that locks its own tables may no longer need that one.
         if_exists: bool,
+        /// The tables as `LOCK TABLES` names them. Empty if a statement locks its own tables.
+        aliases: Vec<Aliased>,
     },
     /// Takes the lock of a table that does not exist yet, so that nobody uses it before `CREATE TABLE … SELECT` has filled it.
     NewTable {
@@ -93,14 +95,17 @@ pub(crate) enum Ask {
     },
 }
 
+/// A table's name in the store, and the name by which statements must use it.
+pub(crate) type Aliased = (String, String);
+
 /// The named locks of one session.
 #[derive(Debug, Default)]
 pub(crate) struct Held {
     locks: BTreeMap<String, Hold>,
     /// The names of its statement's claims. Nothing depends on them, so it does not notice their loss.
     pub claims: BTreeSet<String>,
-    /// True if its last locks of tables were those of `LOCK TABLES`, and not those that a statement takes by itself.
-    pub are_asked_for: bool,
+    /// Those of its last [`Ask::LockTables`].
+    pub aliases: Vec<Aliased>,
     /// The published position at which the session was last found to have all these locks.
     checked_at: Cell<Option<Seqno>>,
 }
@@ -378,7 +383,7 @@ impl Named {
             },
             Ask::ReleaseAll => give_back(env, &info, env.vars.locks.names(false))?,
             Ask::UnlockTables { .. } => give_back(env, &info, env.vars.locks.names(true))?,
-            Ask::LockTables { tables, wait, if_exists } => {
+            Ask::LockTables { tables, wait, if_exists, .. } => {
                 match lock_tables(tables, *if_exists, &info, &me, env)? {
                     Some(found) => found,
                     None => return self.wait_for_tables(*wait, env),
@@ -445,8 +450,10 @@ impl Named {
                 return Ok(None);
             }
             (Found::Took(locks), ask) => {
-                if matches!(ask, Ask::LockTables { .. } | Ask::NewTable { .. }) {
-                    vars.locks.are_asked_for = matches!(ask, Ask::LockTables { if_exists: false, .. });
+                match ask {
+                    Ask::LockTables { aliases, .. } => vars.locks.aliases.clone_from(aliases),
+                    Ask::NewTable { .. } => vars.locks.aliases.clear(),
+                    _ => {}
                 }
                 for lock in locks {
                     let row = row::encode(&lock.values());

@@ -16,7 +16,7 @@ impl Session {
 
     /// The user variables, by their names in lower case.
     pub fn user_variables(&self) -> impl Iterator<Item = (&String, &Value)> {
-        self.vars.state.user.iter()
+        self.vars.state.user.iter().map(|(name, (value, _))| (name, value))
     }
 
     pub(super) fn note_accesses(&mut self, accesses: Vec<Access>) {

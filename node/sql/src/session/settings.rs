@@ -3,6 +3,7 @@
 use crate::bind::Reach;
 use crate::bind::cluster::Asks;
 use crate::contention::table_locks;
+use crate::expr::Strength;
 use crate::parse::expression::Expression;
 use crate::parse::set::{Assigned, Setting, Transaction};
 use crate::parse::syntax::{Receiver, Syntax, Variable, What};
@@ -107,7 +108,11 @@ pub(crate) fn set(list: &[Setting], vars: &mut Vars, ctx: &Context<'_>) -> Resul
 /// Applies one item of a SET statement. `value` is the value of its expression, if it has one.
 pub(crate) fn apply(setting: &Setting, value: Option<Datum<'_>>, vars: &mut Vars) -> Result<(), Error> {
     match setting {
-        Setting::User(name, _) => vars.set_user_var(name, value.unwrap_or(Datum::Null)),
+        Setting::User(name, _) => vars.set_user_var(
+            name,
+            value.unwrap_or(Datum::Null),
+            (vars.connection_collation(), Strength::Literal),
+        ),
         Setting::System(name, Assigned::Word(word)) => vars.assign(name, Some(&Datum::text(word.clone()))),
         Setting::System(name, _) => vars.assign(name, value.as_ref()),
         Setting::Global(name, Assigned::Word(word)) => {

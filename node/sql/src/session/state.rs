@@ -4,16 +4,20 @@
 //! Invariant: such an attempt leaves no trace. Both undo and rerun go back through [`Vars::restore`].
 //! Saving the state allocates nothing outside a stored program, because its large parts are copied only on a write.
 
+use crate::expr::Strength;
 use crate::function::Warning;
 use crate::request::Client;
 use crate::session::draws::DrawPosition;
 use crate::session::system::System;
 use crate::session::transaction::Characteristics;
 use crate::session::vars::Vars;
-use plait_store::Value;
 use plait_store::zoo::{self, Bug};
+use plait_store::{Collation, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// The collation of a user variable's text, and how firmly it holds to that.
+pub type TextType = (Collation, Strength);
 
 /// The values that one statement leaves for the next.
 #[derive(Debug, Clone)]
@@ -29,7 +33,7 @@ pub struct SessionState {
     /// The choices of `SET TRANSACTION`, which apply only to the next transaction.
     pub next_transaction: Characteristics,
     pub system: Arc<System>,
-    pub(super) user: Arc<BTreeMap<String, Value>>,
+    pub(super) user: Arc<BTreeMap<String, (Value, TextType)>>,
 }
 
 impl SessionState {

@@ -15,7 +15,7 @@ use crate::request::{Client, Prepared};
 use crate::risks::watch::Watch;
 use crate::session::globals::Globals;
 use crate::session::kill::Kill;
-use crate::session::state::SessionState;
+use crate::session::state::{SessionState, TextType};
 use crate::session::temporary::Temporary;
 use crate::session::{Context, collations, named};
 use crate::show::information_schema;
@@ -179,7 +179,7 @@ impl Vars {
 
     /// The memory of variables, prepared statements, temporary tables, and the rows that statements hold.
     pub(super) fn memory_bytes(&self) -> u64 {
-        let user = self.state.user.values().map(size).sum::<usize>() as u64;
+        let user = self.state.user.values().map(|(value, _)| size(value)).sum::<usize>() as u64;
         user + self.prepared_statements.memory_bytes() + self.temporary.memory_bytes() + self.held.bytes()
     }
 
@@ -315,17 +315,22 @@ impl Vars {
         self.state
             .user
             .get(&name.to_ascii_lowercase())
-            .map_or(Datum::Null, |value| Datum::of(value).into_owned())
+            .map_or(Datum::Null, |(value, _)| Datum::of(value).into_owned())
+    }
+
+    /// `None` if the variable was never set.
+    pub fn user_var_type(&self, name: &str) -> Option<TextType> {
+        self.state.user.get(&name.to_ascii_lowercase()).map(|(_, text_type)| *text_type)
     }
 
     /// Removes a user variable, and returns its value.
     pub fn take_user_var(&mut self, name: &str) -> Datum<'static> {
         Arc::make_mut(&mut self.state.user)
             .remove(name)
-            .map_or(Datum::Null, |value| Datum::of(&value).into_owned())
+            .map_or(Datum::Null, |(value, _)| Datum::of(&value).into_owned())
     }
 
-    pub fn set_user_var(&mut self, name: &str, value: Datum) -> Result<(), Error> {
+    pub fn set_user_var(&mut self, name: &str, value: Datum, text_type: TextType) -> Result<(), Error> {
         let value = match value {
             Datum::Dec(n) => Value::Dec(n.whole_shown()),
             other => other.into_value(),
@@ -333,7 +338,7 @@ impl Vars {
 
         let name = name.to_ascii_lowercase();
         let others =
-            self.state.user.iter().filter(|(other, _)| **other != name).map(|(_, value)| size(value));
+            self.state.user.iter().filter(|(other, _)| **other != name).map(|(_, (value, _))| size(value));
         let bytes = size(&value) + others.sum::<usize>();
         let max =
             |what, got: usize, max: usize| Err(Error::TooLarge { what, got: got as u64, max: max as u64 });
@@ -344,7 +349,7 @@ impl Vars {
             return max("the number of user variables", USER_VARS_MAX + 1, USER_VARS_MAX);
         }
         self.held.admit(bytes as u64, "This session", "Keep less in user variables")?;
-        Arc::make_mut(&mut self.state.user).insert(name, value);
+        Arc::make_mut(&mut self.state.user).insert(name, (value, text_type));
         Ok(())
     }
 }

@@ -142,6 +142,10 @@ impl Run {
             (Upkeep::Repair, ..) => {
                 vec![line("note", "The storage engine for the table doesn't support repair")]
             }
+            (Upkeep::Optimize, ..) => {
+                let note = "Table does not support optimize, doing recreate + analyze instead";
+                vec![line("note", note), line("status", "OK")]
+            }
             _ => vec![line("status", "OK")],
         });
     }

@@ -1,5 +1,6 @@
 //! Hands the rows of a query to whoever asked for them: the client, variables, a cursor, or a procedure.
 
+use crate::bind::refuse;
 use crate::bind::tree::From;
 use crate::bind::write::Effect;
 use crate::execute::eval::{held, values};
@@ -7,7 +8,7 @@ use crate::execute::held::{Kept, Packed, pack};
 use crate::execute::{Cursor, Cx, Stop, open};
 use crate::expr::{ColumnId, Expr};
 use crate::function::cast::with_scale;
-use crate::parse::syntax::{Receiver, Variable};
+use crate::parse::syntax::{Receiver, Variable, What};
 use crate::plan::Query;
 use crate::program::{Activation, assign};
 use crate::statement::run::Ended;
@@ -30,6 +31,8 @@ pub struct Reading {
     held: Packed,
     /// The row from which the values for several variables were made.
     first_source: Vec<Value>,
+    /// True for SELECT INTO a routine's variables in strict mode. That holds for its items, and not for its conditions.
+    has_strict_items: bool,
 }
 
 /// Appends a value as the client gets it. Fractions are sent as the texts that MySQL shows for them, and a
@@ -50,8 +53,21 @@ pub fn push_cell(out: &mut Vec<u8>, value: &Value, head: &ColumnHead, zone: &Zon
     pack(out, [&Value::Text(text)]);
 }
 
+/// Fails if a bad value has caused a warning since the one with this number.
+fn refuse_bad_values(since: usize, cx: &Cx<'_, '_>) -> Result<(), Error> {
+    let warnings = cx.checks.warnings.borrow();
+    warnings.iter().skip(since).try_for_each(|warning| match warning.code {
+        1292 => refuse(warning.code, "22007", &warning.message),
+        1365 => refuse(warning.code, "22012", &warning.message),
+        _ => Ok(()),
+    })
+}
+
 impl Reading {
-    pub fn new(query: &Query, part_bytes: usize, cx: &Cx<'_, '_>) -> Reading {
+    pub fn new(what: &What, query: &Query, part_bytes: usize, cx: &Cx<'_, '_>) -> Reading {
+        let is_local = |variable: &Variable| matches!(variable, Variable::Local(_));
+        let fills_locals =
+            matches!(what, What::Select(_, Receiver::Variables(into)) if into.iter().all(is_local));
         let (cursor, rows, kept, held) =
             (open(&query.plan, cx), RowList::new(query.items.len()), cx.kept(), Packed::new(cx));
         Reading {
@@ -65,6 +81,7 @@ impl Reading {
             told: false,
             held,
             first_source: Vec::new(),
+            has_strict_items: fills_locals && cx.env.vars.mode().strict(),
         }
     }
 
@@ -96,8 +113,12 @@ impl Reading {
                     .into());
                 }
                 _ => {
+                    let warnings = cx.checks.warnings.borrow().len();
                     let made: Vec<Value> =
                         cx.attempt(|cx| values(items, row, cx))?.into_iter().map(held).collect();
+                    if self.has_strict_items {
+                        refuse_bad_values(warnings, cx)?;
+                    }
                     cx.checks.reads(self.held.push(&made)?);
                     if matches!(receiver, Some(Receiver::Variables(variables)) if variables.len() > 1) {
                         self.first_source = row.to_vec();
@@ -200,7 +221,7 @@ impl Reading {
                     assign(
                         variable,
                         Datum::of(newer.as_ref().unwrap_or(value)),
-                        item.ty.kind,
+                        &item.ty,
                         cx.checks,
                         cx.env.vars,
                     )?;

@@ -83,7 +83,10 @@ impl Run {
                 memory.writing.push((table.info.id, table.temporary));
             }
         }
-        if env.vars.locks.are_asked_for && env.vars.locks.has_tables() && env.vars.locals.caller.is_none() {
+        if !env.vars.locks.aliases.is_empty()
+            && env.vars.locks.has_tables()
+            && env.vars.locals.caller.is_none()
+        {
             table_locks::admit(&compiled.needs, &targets, env)?;
         }
         if env.vars.safe_updates()
@@ -147,7 +150,7 @@ impl Run {
         let state = self.state.get_or_insert_with(|| match effect {
             Effect::Insert(insert) => State::Inserting(Inserting::new(insert, || open(&query.plan, cx))),
             Effect::Change(_) => State::Changing(Changing::new(open(&query.plan, cx), cx)),
-            _ => State::Reading(Reading::new(query, self.part_bytes, cx)),
+            _ => State::Reading(Reading::new(&self.parsed.syntax.what, query, self.part_bytes, cx)),
         });
         let result = match (state, effect, &self.parsed.syntax.what) {
             (State::Reading(reading), ..) => match reading.resume(effect, query, cx, row)? {

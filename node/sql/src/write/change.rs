@@ -3,6 +3,7 @@
 //! All rows are found, and all assignments evaluated, before the first row is changed. Otherwise the query could find a row
 //! again after its key has changed. A row that a join finds several times is changed once, by the first.
 //! Assignments that call a stored function are evaluated when their row is changed, because it may read the earlier rows.
+//! For the same reason, a statement with such a function in its WHERE changes each row as soon as it has found it.
 
 use crate::bind::write::Change;
 use crate::contention::addition::updated;
@@ -44,7 +45,23 @@ impl Changing {
     }
 
     pub fn resume(&mut self, change: &Change, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<Done, Stop> {
-        self.find(change, cx, row)?;
+        while self.query.is_some() || self.at < self.tables.len() {
+            self.find(change, cx, row)?;
+            self.write_found(change, cx, row)?;
+        }
+        let said = cx.checks.insert_id.take();
+        cx.env.vars.state.last_insert_id = said.unwrap_or(cx.env.vars.state.last_insert_id);
+        if change.set.is_none() {
+            return Ok(Done { affected: self.changed, ..Done::default() });
+        }
+        let warnings = cx.checks.warnings.borrow().len();
+        Ok(Done {
+            insert_id: said.unwrap_or(0),
+            ..updated(self.at as u64, self.changed, warnings, cx.env.vars)
+        })
+    }
+
+    fn write_found(&mut self, change: &Change, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<(), Stop> {
         let set = change.set.as_deref().unwrap_or_default();
         while let Some(number) = self.tables.get(self.at).map(|number| usize::from(*number)) {
             let table = &change.tables[number];
@@ -98,21 +115,14 @@ impl Changing {
             }
             (self.write, self.at) = (None, self.at + 1);
         }
-        let said = cx.checks.insert_id.take();
-        cx.env.vars.state.last_insert_id = said.unwrap_or(cx.env.vars.state.last_insert_id);
-        if change.set.is_none() {
-            return Ok(Done { affected: self.changed, ..Done::default() });
-        }
-        let warnings = cx.checks.warnings.borrow().len();
-        Ok(Done {
-            insert_id: said.unwrap_or(0),
-            ..updated(self.at as u64, self.changed, warnings, cx.env.vars)
-        })
+        Ok(())
     }
 
     fn find(&mut self, change: &Change, cx: &mut Cx<'_, '_>, row: &mut [Value]) -> Result<(), Stop> {
         let set = change.set.as_deref().unwrap_or_default();
-        while let Some(query) = &mut self.query {
+        while let Some(query) = &mut self.query
+            && !(change.is_streamed && self.at < self.tables.len())
+        {
             if self.wanted.is_empty() {
                 if !query.next(cx, row)? {
                     self.query = None;
@@ -120,7 +130,7 @@ impl Changing {
                 }
                 for (number, table) in change.tables.iter().enumerate() {
                     self.wanted.push(match &row[table.key] {
-                        Value::Bytes(key) if change.joined => {
+                        Value::Bytes(key) if change.joined || change.is_streamed => {
                             self.seen.number(&[&[number as u8][..], key].concat())?.1
                         }
                         // An outer join may have found no row of this table.

@@ -1,15 +1,27 @@
-//! MySQL's limits on values that the store could hold: the range of a TIMESTAMP, and the bytes of a TEXT.
+//! MySQL's limits on values that the store could hold: the range of a TIMESTAMP, the least number that is a date, and
+//! the bytes of a TEXT.
 //!
 //! They apply only to a value that a statement assigns. Rows, logs and backups of older releases may have values beyond them.
 
 use crate::ddl::long;
 use crate::function::Checks;
 use plait_store::convert::{assign, implicit_default};
-use plait_store::{Column, ColumnType, Datum, Error, Form, Value};
+use plait_store::{Column, ColumnType, Datum, Error, Form, Value, is_moment};
 
 /// Returns whether MySQL's TIMESTAMP has this value, which is in UTC.
 pub fn is_timestamp(utc: &str) -> bool {
     utc.starts_with("0000-00-00") || ("1970-01-01 00:00:01".."2038-01-19 03:14:08").contains(&utc)
+}
+
+/// Turns a number that is too small for a date into its text, which is no date either.
+#[inline]
+pub(super) fn without_short_date<'a>(column: &Column, datum: Datum<'a>) -> Datum<'a> {
+    match datum {
+        Datum::Int(n @ 1..=100) if is_moment(column.kind) && !column.kind.is_time() => {
+            Datum::text(n.to_string())
+        }
+        other => other,
+    }
 }
 
 /// Refuses a value beyond its column's limit. Without strict mode, returns what MySQL would store.

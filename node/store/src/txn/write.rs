@@ -4,6 +4,7 @@
 use crate::apply::{PRIMARY, duplicate};
 use crate::conflicts::LockMode;
 use crate::error::Error;
+use crate::fulltext::large::texts;
 use crate::store::Store;
 use crate::table::TableInfo;
 use crate::txn::held::{Guard, LockedKeys};
@@ -190,6 +191,16 @@ impl Txn {
             Some(Value::UInt(_)) => self.part(info).has_huge_id = true,
             _ => {}
         }
+    }
+
+    /// Returns whether the transaction has inserted a row, or changed its texts in the FULLTEXT key at position `index`.
+    pub fn has_new_texts(&self, info: &TableInfo, index: usize, key: &[u8]) -> bool {
+        let Some(write) = self.tables.get(&info.id).and_then(|part| part.writes.get(key)) else {
+            return false;
+        };
+        let [before, now] =
+            [&write.base, &write.now].map(|row| row.as_ref().map(|row| texts(&info.def.indexes[index], row)));
+        before != now
     }
 
     /// Returns whether the table has had an id of 2^63 or more. Generated ids are below that.

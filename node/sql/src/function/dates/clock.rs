@@ -69,6 +69,20 @@ pub fn read(datum: &Datum, checks: &Checks) -> Result<Option<Time>, Error> {
     Ok(found.map(|(time, _)| time))
 }
 
+/// Like [`read`], for a text. Of a date, and of a number that a single digit follows, only the first number counts.
+pub fn read_text(datum: &Datum, checks: &Checks) -> Result<Option<Time>, Error> {
+    let text = datum.to_text().unwrap_or_default();
+    let text = text.trim_ascii();
+    let (first, rest) = text.split_at(text.bytes().take_while(u8::is_ascii_digit).count());
+
+    let is_date = rest.starts_with('-') && !rest.contains([':', ' ', 'T']);
+    if first.is_empty() || !(is_date || matches!(rest.as_bytes(), [b' ', b'0'..=b'9'])) {
+        return read(datum, checks);
+    }
+    checks.doubt(1292, "22007", || truncated("time", datum))?;
+    Ok(Time::read(first).map(|(time, _)| time))
+}
+
 /// Returns whether a duration is invalid, and not only too long: any such number, and a text whose hours exceed 32 bits.
 fn overflows(datum: &Datum, time: Time) -> bool {
     let has_hours = |text: &str| {

@@ -1,7 +1,7 @@
 //! Intervals: adding them to dates, measuring in their units, and `EXTRACT`. A unit is a text argument.
 
 use super::weeks::{week, week_mode};
-use super::{DAY, Date, SECOND, clock, micros, partial, real};
+use super::{DAY, Date, SECOND, clock, loose, micros, partial, real};
 use crate::function::{Arg, Cx, Evaluated, Function, INT, Yields, or_null, row};
 use plait_store::value::moment::month_days;
 use plait_store::{ColumnType, Datum, Error, Moment, Time, is_moment};
@@ -129,12 +129,20 @@ fn shift<'a>(args: &[Datum<'a>], places: [usize; 3], sign: i64, cx: &Cx) -> Eval
         }
         return clock::kept(moved, kind.fraction(), cx);
     }
-    let at = or_null!(real(args, date, cx)?);
+    // The year 0 has the calendar of the year 1. Before its March, the servers count days in their own ways.
+    let is_real = |at: &Moment| match at.date {
+        Some((0, month, day)) if !cx.evaluates_definition() && (unit.counts_months() || month > 2) => {
+            Moment { date: Some((1, month, day)), ..*at }.is_real()
+        }
+        _ => at.is_real(),
+    };
+    let at = or_null!(loose(args, date, cx)?.filter(is_real));
     let moved = match unit.counts_months() {
         true => at.date.and_then(|date| months_later(date, by)).map(|date| Moment { date: Some(date), ..at }),
         false => at.micros().checked_add(by).map(Moment::of_micros),
     };
-    let Some(moved) = moved.filter(Moment::is_real) else { return overflow().map(|()| Datum::Null) };
+    let is_reached = |at: &Moment| if unit.counts_months() { is_real(at) } else { at.is_real() };
+    let Some(moved) = moved.filter(is_reached) else { return overflow().map(|()| Datum::Null) };
     Ok(Datum::text(or_null!(match kind {
         ColumnType::Text { .. } if at.clock.is_none() && unit.counts_days() => moved.date_text(),
         ColumnType::Text { .. } => {

@@ -109,9 +109,7 @@ fn a_large_text_enters_and_leaves_a_fulltext_key_in_slices() {
     let collect = |node: &mut Node| (1..).find(|_| !node.store.collect(node.store.applied(), &mut 1000));
     rows(&mut node, "BEGIN");
     rows(&mut node, &format!("INSERT INTO f VALUES (1, 0, 'old {text} {} last')", "x".repeat(10_000)));
-    assert!(
-        found(&mut node, "s", "last") && !found(&mut node, "s", "other") && !found(&mut node, "b", "last")
-    );
+    assert!(!found(&mut node, "s", "last") && !found(&mut node, "b", "last"));
     let before = node.applies;
     rows(&mut node, "COMMIT");
     assert!(node.applies - before >= 10);
@@ -119,7 +117,10 @@ fn a_large_text_enters_and_leaves_a_fulltext_key_in_slices() {
     assert!(found(&mut node, "b", &format!("\"{phrase}\"")) && node.slices - before >= 10);
     assert!(!found(&mut node, "b", "\"wörd7 wörd9\"") && !found(&mut node, "b", "xxx*"));
 
+    rows(&mut node, "BEGIN");
     rows(&mut node, "UPDATE f SET n = 1");
+    assert!(found(&mut node, "s", "last") && !found(&mut node, "s", "other"));
+    rows(&mut node, "COMMIT");
     assert_eq!(collect(&mut node), Some(1));
     // The old word comes back while its entries are being removed.
     rows(&mut node, &format!("UPDATE f SET t = '{text}'"));

@@ -11,19 +11,8 @@ pub struct Difference {
 }
 
 pub const DIFFERENCES: &[Difference] = &[
-    // Plait compares a DECIMAL with a text exactly. MariaDB mostly uses doubles, which can't tell large numbers apart.
-    Difference {
-        contexts: "where-in where-long-in where-not where-between",
-        operands: ["dec9", "'9007199254740993'"],
-    },
-    Difference {
-        contexts: "literal where-equal where-in where-long-in where-not where-between update delete",
-        operands: ["txt", "9007199254740993.0"],
-    },
     // MariaDB takes an unsigned integer from 2^63 on for a negative one here.
     Difference { contexts: "in-query all", operands: ["ubig", "flt dbl flt2 dbl2 dbl3"] },
-    // A FLOAT of 1.14 becomes the text 1.14 in Plait, and 1.1399999856948853 in MariaDB.
-    Difference { contexts: "union intersect", operands: ["flt flt2", "txt"] },
     // MariaDB misses this overflow, and returns a negative number.
     Difference { contexts: "end-subtract", operands: ["0", "-9223372036854775808"] },
 ];
