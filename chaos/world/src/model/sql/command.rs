@@ -106,6 +106,12 @@ fn run(statement: &Statement, via: Via) -> Request {
     }
 }
 
+/// Locks a table under each name by which the statements use it.
+fn lock_table(number: usize, mode: &str) -> Request {
+    let name = table(number);
+    sql(format!("LOCK TABLES {name} {mode}, {name} t {mode}, {name} s {mode}"))
+}
+
 impl Command {
     /// The table and the constraint, if the command replaces one.
     pub fn constraint(&self) -> Option<(usize, Constraint)> {
@@ -167,8 +173,8 @@ impl Command {
             Command::DropTemporary => sql(format!("DROP TEMPORARY TABLE {}", table(TEMPORARY))),
             Command::GetLock(name) => sql(format!("SELECT GET_LOCK('model{name}', 0.02)")),
             Command::ReleaseLock(name) => sql(format!("SELECT RELEASE_LOCK('model{name}')")),
-            Command::LockTable(number) => sql(format!("LOCK TABLES {} WRITE", table(*number))),
-            Command::LockForReading => sql(format!("LOCK TABLES {} READ", table(0))),
+            Command::LockTable(number) => lock_table(*number, "WRITE"),
+            Command::LockForReading => lock_table(0, "READ"),
             Command::UnlockTables => sql("UNLOCK TABLES"),
         }
     }

@@ -12,6 +12,7 @@ const READ_ONLY: u16 = 1792;
 const IN_TRANSACTION: u16 = 1568;
 const LOCKED_FOR_READING: u16 = 1099;
 const NOT_LOCKED: u16 = 1100;
+const HAS_LOCKED_TABLES: u16 = 1192;
 const NO_SAVEPOINT: u16 = 1305;
 
 #[derive(Debug)]
@@ -120,6 +121,7 @@ impl SessionState {
             Command::Run(statement, via) if self.has_locked_tables() && *via != Via::Step => {
                 self.refusal_by_own_locks(statement)
             }
+            _ if let Some(code) = self.refusal_of_definition(command) => Some(code),
             Command::Alter(..) | Command::Truncate(_) if self.mode.is_read_only => Some(READ_ONLY),
             Command::NextIsolation(_) if self.open.is_some() => Some(IN_TRANSACTION),
             Command::ExecuteUnknown(_) => Some(UNKNOWN_STATEMENT),
@@ -142,6 +144,28 @@ impl SessionState {
         }
         let changes = statement.writes() || statement.is_for_update();
         (changes && is_read_locked(statement.table)).then_some(LOCKED_FOR_READING)
+    }
+
+    /// A session that has locked tables may change only the definitions of those that it has locked for writing.
+    fn refusal_of_definition(&self, command: &Command) -> Option<u16> {
+        let has = |text: &str, words: &[&str]| words.iter().any(|word| text.contains(word));
+        let table = match *command {
+            _ if !self.has_locked_tables() => return None,
+            Command::Alter(table, _) | Command::Truncate(table) => table,
+            Command::Committing(text) if has(text, &["CREATE TRIGGER"]) => 1,
+            Command::Committing(text) if has(text, &["CREATE TABLE", "DROP TABLE"]) => {
+                return Some(NOT_LOCKED);
+            }
+            Command::Committing(text) if has(text, &["VIEW", "PROCEDURE", "DATABASE"]) => {
+                return Some(HAS_LOCKED_TABLES);
+            }
+            _ => return None,
+        };
+
+        if table == 0 && self.locks.contains(&Lock::Reader) {
+            return Some(LOCKED_FOR_READING);
+        }
+        (!self.locks.contains(&Lock::Table(table))).then_some(NOT_LOCKED)
     }
 
     /// Follows a command that has succeeded. `oldest` is the newest state that was acknowledged at its arrival.

@@ -68,9 +68,9 @@ impl World {
         let asked_ns = if awaits_row { asked_ns + stall::queue_ns(&self.plan) } else { asked_ns };
         let may_be_held = self.runs(c, "files-model") || self.runs(c, "cache-model");
         let asked_ns = if may_be_held { asked_ns.max(self.judge.stalls.long_log_ns) } else { asked_ns };
-        let may_await_table = self.runs(c, "meetings");
-        let asked_ns =
-            if may_await_table { asked_ns.max(self.judge.stalls.stranded_lock_ns) } else { asked_ns };
+        // Any statement that starves locks its tables.
+        let is_sql = running.form != Form::Request;
+        let asked_ns = if is_sql { asked_ns.max(self.judge.stalls.stranded_lock_ns) } else { asked_ns };
 
         let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
         let longest_ns = self.judge.stalls.longest_ns;
