@@ -1347,3 +1347,270 @@ SELECT s FROM t
 CREATE TABLE d (id INT PRIMARY KEY, v DECIMAL(20,6), w DECIMAL(20,6), s VARCHAR(255), t TEXT, dt DATETIME)
 INSERT INTO d VALUES (1, 34.5, NULL, 'a', 'b', '2026-01-02')
 SELECT s FROM d UNION ALL SELECT IF(w IS NULL, v, w) FROM d UNION ALL SELECT IFNULL(NULL, id) FROM d UNION ALL SELECT t FROM d UNION ALL SELECT dt FROM d
+
+-- A quotient keeps its digits in a derived table that can be merged.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT ROUND(r * 100, 4), FLOOR(r * 3) FROM (SELECT id / 3 r FROM t) s
+WITH s AS (SELECT p / 1.19 net FROM t) SELECT net * 1000 FROM s
+CREATE VIEW w AS SELECT id, p / 3 x FROM t
+SELECT x * 3 FROM w
+SELECT ROUND(r * 100, 4) FROM t LEFT JOIN (SELECT id, id / 3 r FROM t) s USING (id) ORDER BY id
+SELECT ROUND(r * 100, 4) FROM (SELECT id / 3 r FROM t LIMIT 5) s
+SELECT ROUND(r * 100, 4) FROM (SELECT 1 / 3 r) s
+
+-- A write can compare its key with an empty text.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+DELETE FROM t WHERE id = ''
+UPDATE t SET p = 1 WHERE id IN ('', '2')
+SELECT p FROM t
+
+-- An ENUM is a text after a UNION or a scalar subquery.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT st FROM t WHERE id = 1 UNION ALL SELECT st FROM t WHERE id = 2 ORDER BY st
+SELECT (SELECT st FROM t u WHERE u.id = t.id) s FROM t ORDER BY s
+SELECT st + 0 FROM (SELECT st FROM t UNION ALL SELECT st FROM t) x
+SELECT st + 0 FROM (SELECT st FROM t LIMIT 5) x
+
+-- A recursion rounds to the type of its first SELECT.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+WITH RECURSIVE r (n, b) AS (SELECT 0, 0 UNION ALL SELECT id, b + p FROM r JOIN t ON id = n + 1) SELECT * FROM r
+WITH RECURSIVE r (n, s) AS (SELECT 1, 1.0 UNION ALL SELECT n + 1, s / 3 FROM r WHERE n < 3) SELECT * FROM r
+WITH RECURSIVE r (n, s) AS (SELECT 1, CAST('a' AS CHAR(9)) UNION ALL SELECT n + 1, CONCAT(s, 'x') FROM r WHERE n < 3) SELECT * FROM r
+
+-- A recursion can't outgrow a text.
+WITH RECURSIVE r (n, s) AS (SELECT 1, 'a' UNION ALL SELECT n + 1, CONCAT(s, 'x') FROM r WHERE n < 3) SELECT * FROM r
+
+-- A recursion can't outgrow a decimal.
+WITH RECURSIVE r (n, s) AS (SELECT 1, 1.0 UNION ALL SELECT n + 1, s * 30 FROM r WHERE n < 3) SELECT * FROM r
+
+-- A recursion cuts a text without strict mode.
+SET sql_mode = ''
+WITH RECURSIVE r (n, s) AS (SELECT 1, 'a' UNION ALL SELECT n + 1, CONCAT(s, 'x') FROM r WHERE n < 3) SELECT * FROM r
+
+-- A recursion can begin with a variable.
+SET @s = 'a'
+WITH RECURSIVE r (n, s) AS (SELECT 1, @s UNION ALL SELECT n + 1, CONCAT(s, 'x') FROM r WHERE n < 3) SELECT * FROM r
+
+-- HAVING knows selected, grouped and aggregated columns.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT p AS x FROM t HAVING p > 50
+SELECT COUNT(*) FROM t GROUP BY p HAVING t.p > 50
+SELECT id FROM t GROUP BY id HAVING MAX(p) > 50
+SELECT id FROM t WHERE EXISTS (SELECT 1 FROM t u GROUP BY u.id HAVING t.p > 50)
+
+-- Both servers refuse SELECT id FROM t GROUP BY id HAVING p > 50.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT id FROM t GROUP BY id HAVING p > 50
+
+-- Both servers refuse SELECT p + 1 FROM t HAVING p > 50.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT p + 1 FROM t HAVING p > 50
+
+-- Both servers refuse SELECT id FROM t WHERE id IN (SELECT id FROM t LIMIT 1).
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT id FROM t WHERE id IN (SELECT id FROM t LIMIT 1)
+
+-- Both servers refuse SELECT id > ALL (SELECT id FROM t LIMIT 1) FROM t.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT id > ALL (SELECT id FROM t LIMIT 1) FROM t
+
+-- Both servers refuse SELECT id AS key FROM t.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT id AS key FROM t
+
+-- Both servers refuse CREATE TABLE u (id INT, order INT).
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+CREATE TABLE u (id INT, order INT)
+
+-- Both servers refuse CREATE TABLE group (id INT).
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+CREATE TABLE group (id INT)
+
+-- Both servers refuse ALTER TABLE t ADD desc TEXT.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+ALTER TABLE t ADD desc TEXT
+
+-- Both servers refuse SELECT CAST(id AS BIGINT) FROM t.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT CAST(id AS BIGINT) FROM t
+
+-- Both servers refuse SELECT CAST(id AS VARCHAR) FROM t.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT CAST(id AS VARCHAR) FROM t
+
+-- Both servers refuse SELECT CAST(id AS NUMERIC(5,2)) FROM t.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT CAST(id AS NUMERIC(5,2)) FROM t
+
+-- Both servers refuse CREATE TABLE u (a VARCHAR(16383), b INT).
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+CREATE TABLE u (a VARCHAR(16383), b INT)
+
+-- Both servers refuse ALTER TABLE t ADD a VARCHAR(9000), ADD b VARCHAR(9000).
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+ALTER TABLE t ADD a VARCHAR(9000), ADD b VARCHAR(9000)
+
+-- A row can have 65,535 bytes.
+CREATE TABLE a (a VARCHAR(16383))
+CREATE TABLE b (a VARCHAR(16382), b INT NOT NULL)
+CREATE TABLE c (a VARCHAR(16380), b TEXT)
+SELECT 1
+
+-- IS NULL finds a zero date that may not be NULL.
+SET sql_mode = ''
+CREATE TABLE t (id INT, d DATE NOT NULL, dt DATETIME NOT NULL, n DATE)
+INSERT INTO t VALUES (1, '2026-01-02', '2026-01-02', '2026-01-02'), (2, 0, 0, 0)
+SELECT id, d IS NULL FROM t WHERE d IS NULL AND ISNULL(dt)
+SELECT id FROM t WHERE n IS NULL
+SELECT a.id FROM t a LEFT JOIN t b ON a.id = b.id WHERE b.d IS NULL
+SET sql_mode = 'STRICT_ALL_TABLES,NO_ZERO_DATE'
+SELECT id FROM t WHERE d IS NULL
+DELETE FROM t WHERE d IS NULL
+SELECT id FROM t
+
+-- A boolean search takes these signs.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('hat - shop' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('*hat' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('"hat' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('"a@b" hat' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('hat % shop' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+(green shop*) -(wool)' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('t-shirt' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for info@shop.com is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('info@shop.com' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for c++ is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('c++' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for hat- is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('hat-' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for +hat + is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+hat +' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for * is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('*' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for (hat is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('(hat' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for hat) is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('hat)' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for +-hat is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+-hat' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for hat** is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('hat**' IN BOOLEAN MODE) ORDER BY id
+
+-- A boolean search for (hat -) is refused.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'hat shop'), (2, 'green hat')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('(hat -)' IN BOOLEAN MODE) ORDER BY id
+
+-- LOCK TABLES forbids CREATE TABLE x LIKE t.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+CREATE TABLE x LIKE t
+
+-- LOCK TABLES forbids ALTER TABLE u ADD z INT.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+ALTER TABLE u ADD z INT
+
+-- LOCK TABLES forbids ALTER TABLE t ADD z INT.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+ALTER TABLE t ADD z INT
+
+-- LOCK TABLES forbids TRUNCATE u.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+TRUNCATE u
+
+-- LOCK TABLES forbids DROP TABLE IF EXISTS x.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+DROP TABLE IF EXISTS x
+
+-- LOCK TABLES forbids CREATE VIEW x AS SELECT 1.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+CREATE VIEW x AS SELECT 1
+
+-- LOCK TABLES forbids CREATE PROCEDURE p() BEGIN END.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+CREATE PROCEDURE p() BEGIN END
+
+-- LOCK TABLES allows changes of its written tables, and of temporary ones.
+CREATE TABLE t (n INT)
+CREATE TABLE u (n INT)
+CREATE TABLE w (n INT)
+LOCK TABLES t READ, w WRITE
+ALTER TABLE w ADD z INT
+TRUNCATE w
+CREATE TEMPORARY TABLE x (n INT)
+DROP TABLE x
+DROP TABLE w
+SELECT 1
+
+-- A FLOAT in a user variable equals its column.
+CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'cancelled'), w FLOAT)
+INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
+SELECT w INTO @w FROM t WHERE id = 1
+SELECT @w, COUNT(*) FROM t WHERE w = @w

@@ -156,3 +156,13 @@ CREATE TABLE t (n INT, z INT)
 INSERT INTO t VALUES (1, 0)
 DELETE FROM t WHERE 1 / z > 0 AND n = 9
 SELECT n FROM t
+
+-- An ALTER that copies the table refuses its zero dates.
+SET sql_mode = ''
+CREATE TABLE t (n INT, d DATE)
+INSERT INTO t VALUES (1, 0)
+SET sql_mode = 'STRICT_ALL_TABLES,NO_ZERO_DATE'
+ALTER TABLE t MODIFY n BIGINT
+
+-- A blank may not follow COUNT.
+SELECT COUNT (*)

@@ -169,6 +169,7 @@ pub(crate) fn planned(command: Command, vars: &mut Vars, ctx: &Context<'_>) -> A
         Command::Flush { .. } => vars.may_everywhere(Privilege::RELOAD)?,
         _ => {}
     }
+    table_locks::admit_command(&command, vars)?;
     watch::command(&command, vars);
     let work = |show: Show| Work::Show(Box::new(show));
     Ok(vec![match command {

@@ -22,6 +22,7 @@ mod outside;
 mod scan;
 mod schema;
 mod search;
+mod search_syntax;
 mod sort;
 mod tally;
 mod window;

@@ -15,7 +15,7 @@ use crate::function::Call;
 use crate::function::cast::Target;
 use crate::function::operators::{Arith, Bits, Comparison};
 use equality::Equality;
-use plait_store::{Collation, Datum, Members, Zone};
+use plait_store::{Collation, Column, Datum, Members, Zone};
 use std::sync::Arc;
 use virtuals::LocalColumn;
 
@@ -71,6 +71,8 @@ pub enum Op {
     /// The number of an ENUM's member, or the bits of a SET's members.
     Member(Arc<Members>),
     Cast(Target),
+    /// Converts a value as an INSERT into this column would.
+    Fit(Arc<Column>),
     /// Converts a TIMESTAMP, which is always in UTC, to a DATETIME in this zone.
     Zoned(Zone),
     /// Computes a VIRTUAL column in the session's time zone. The operands are the stored values that it needs.

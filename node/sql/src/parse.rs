@@ -21,6 +21,7 @@ pub(crate) mod load;
 mod long_literals;
 pub(crate) mod name;
 pub(crate) mod program;
+pub(crate) mod reserved;
 pub(crate) mod rows;
 pub mod rules;
 pub(crate) mod set;

@@ -317,9 +317,10 @@ impl<'a, 'e> Planner<'a, 'e> {
     fn set(&mut self, set: Set, columns: &[Expr], runs: f64) -> Result<Step, Error> {
         Ok(match set {
             Set::Block(block) => {
+                let rounds = !block.keeps_digits;
                 let (step, items) = self.block(*block, Wish { runs, ..Wish::default() })?;
                 let ids = columns.iter().filter_map(Expr::as_column);
-                Step { plan: computed(step.plan, ids.zip(items).collect(), true), ..step }
+                Step { plan: computed(step.plan, ids.zip(items).collect(), rounds), ..step }
             }
             Set::Append(sets) => {
                 let steps = sets

@@ -62,9 +62,7 @@ fn long_literal(tree: &Ast) -> Option<&str> {
 impl Binder<'_, '_> {
     /// Refuses `what`, unless it stands in a definition that is stored already.
     fn refuse_new(&self, what: &str) -> Result<(), Error> {
-        let is_stored =
-            self.is_stored_view || self.view.is_some() || self.env.vars.client.backup_rules.is_some();
-        if is_stored || self.reach < super::Reach::Session { Ok(()) } else { unsupported(what) }
+        if self.is_stored() { Ok(()) } else { unsupported(what) }
     }
 
     /// Refuses a literal that would be shown rounded.

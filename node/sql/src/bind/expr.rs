@@ -420,6 +420,15 @@ impl Binder<'_, '_> {
         data_type: Option<&ast::DataType>,
         named: Option<&ast::ObjectName>,
     ) -> Result<Expr, Error> {
+        use ast::DataType::{BigInt, Numeric, Timestamp, Varchar};
+        if let Some(kind @ (BigInt(_) | Numeric(_) | Timestamp(..) | Varchar(None))) =
+            data_type.filter(|_| !self.is_stored())
+        {
+            return Err(Error::Syntax {
+                why: format!("CAST has no type {kind}; use SIGNED, DECIMAL, DATETIME or CHAR"),
+            });
+        }
+
         let inner = self.expr(inner)?;
         let charset = named.map(|name| charset(&parts(name)?.join("."))).transpose()?;
         let target =

@@ -335,10 +335,12 @@ impl Binder<'_, '_> {
             && (1..=TABLES_MAX / 4).contains(&relations.len())
             && block.items.iter().all(fits);
         if !merges {
+            let keeps_digits = block.is_plain() && !block.distinct && !relations.is_empty();
             // In MariaDB an aggregate keeps all its bits. So does any value of a plain query, which it merges in more cases.
             if !block.is_plain() {
                 self.round_each(query.block.items.iter_mut().filter(|item| item.as_column().is_none()));
             }
+            query.block.keeps_digits = keeps_digits;
             return self.derived(query.into(), alias.into(), first);
         }
         let values = Values::Derived(query.heads.into(), query.block.items.into());

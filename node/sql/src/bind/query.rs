@@ -9,12 +9,13 @@ use crate::bind::scope::{Names, Offer, Values, same_name};
 use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
-use crate::expr::{ColumnId, Expr, Type};
+use crate::expr::{ColumnId, Expr, Op, Type};
 use crate::function::types::width;
-use plait_store::{ColumnHead, ColumnType, Datum, Error};
+use plait_store::{Collation, Column, ColumnHead, ColumnType, Datum, Error, is_moment};
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
 use std::cell::Cell;
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// A query counts as this many levels of an expression, because it needs as much of the stack.
 pub const QUERY_LEVELS: usize = 3;
@@ -48,6 +49,13 @@ enum Means {
     Previous { offer: Offer, scopes: usize, uses: Cell<usize> },
     /// The name of a recursion inside its first SELECT.
     TooEarly,
+}
+
+impl Named {
+    /// Returns whether a step of a recursion has named the previous one.
+    fn is_used(&self) -> bool {
+        matches!(&self.means, Means::Previous { uses, .. } if uses.get() > 0)
+    }
 }
 
 /// The rows of one or several queries.
@@ -152,6 +160,14 @@ fn chars_of_number(item: &Expr) -> u32 {
         Some(text) => text.len() as u32 + 1,
         None => width(item.ty.kind),
     }
+}
+
+/// Makes a value fit the column of a recursion.
+fn fit(item: &mut Expr, name: &str, ty: &Type) {
+    let collation = if ty.is_text() { ty.collation } else { Collation::default() };
+    let column =
+        Column { name: name.to_owned(), kind: ty.kind, collation, nullable: true, ..Column::default() };
+    *item = Expr::new(Op::Fit(Arc::new(column)), vec![item.take()], ty.clone());
 }
 
 fn other_width<T>() -> Result<T, Error> {
@@ -274,7 +290,7 @@ impl Binder<'_, '_> {
         for at in 0..parts[0].heads.len() {
             let mut items: Vec<_> = parts.iter_mut().map(|part| &mut part.block.items[at]).collect();
             self.align_instants(&mut items);
-            let ty = widest(items.iter().map(|item| &item.ty), "UNION")?;
+            let ty = Type { members: None, ..widest(items.iter().map(|item| &item.ty), "UNION")? };
             let ty = self.scaled(ty, items.iter().map(|item| &item.ty), None);
             let texts = items.iter().filter(|item| !item.ty.is_number());
             let chars_max = texts.map(|item| width(item.ty.kind)).max().unwrap_or(0);
@@ -372,6 +388,18 @@ impl Binder<'_, '_> {
         bound.map(Some)
     }
 
+    /// Returns whether an item has an exact number or a string, whose type is no narrower than in MySQL. That of a variable or
+    /// a parameter fits only its present value.
+    fn is_sized(&mut self, item: &Expr) -> bool {
+        let (ty, is_of_session, frame) = (&item.ty, self.needs.once, self.frame());
+        let is_parameter =
+            |part: &Expr| part.as_column().and_then(|id| frame.input(id)).is_some_and(|it| it.literal);
+
+        let is_exact =
+            !ty.is_null() && !ty.is_float() && !ty.is_json() && !is_moment(ty.kind) && ty.members.is_none();
+        is_exact && !is_of_session && !item.any(&mut |part| is_parameter(part))
+    }
+
     /// Binds a query of WITH RECURSIVE. Its first SELECT decides the types of the columns.
     fn recursion(&mut self, cte: &ast::Cte) -> Result<Rows, Error> {
         let (name, before, tail) = (cte.alias.name.value.clone(), self.named.clone(), tail_of(&cte.query)?);
@@ -389,7 +417,9 @@ impl Binder<'_, '_> {
             rename(&mut rows.heads, &column_names(&cte.alias))?;
             return Ok(rows);
         }
-        let Rows { set, mut heads, mut types } = self.part(head)?.into();
+        let anchor = self.part(head)?;
+        let are_sized = Vec::from_iter(anchor.block.items.iter().map(|item| self.is_sized(item)));
+        let Rows { set, mut heads, mut types } = anchor.into();
         rename(&mut heads, &column_names(&cte.alias))?;
         for (head, ty) in heads.iter_mut().zip(&mut types) {
             let kind = if ty.is_null() { ColumnType::Text { chars_max: 0 } } else { ty.kind };
@@ -420,9 +450,13 @@ impl Binder<'_, '_> {
                 self.widen(item, ty);
                 self.round_to_scale(item, ty);
             }
-            let recurs = step
-                .is_some_and(|step| matches!(&step.means, Means::Previous { uses, .. } if uses.get() > 0));
-            if recurs
+            let is_recursive = step.as_ref().is_some_and(|step| step.is_used());
+            for (at, item) in
+                block.items.iter_mut().enumerate().filter(|(at, _)| is_recursive && are_sized[*at])
+            {
+                fit(item, &heads[at].name, &types[at]);
+            }
+            if is_recursive
                 && (block.grouping.is_some()
                     || !block.windows.is_empty()
                     || block.distinct
@@ -433,7 +467,7 @@ impl Binder<'_, '_> {
                 );
                 return refuse(3575, "HY000", message);
             }
-            if recurs { &mut steps } else { &mut anchors }.push(Set::Block(Box::new(block)));
+            if is_recursive { &mut steps } else { &mut anchors }.push(Set::Block(Box::new(block)));
         }
         let (anchor, step) = (Box::new(Set::Append(anchors)), Box::new(Set::Append(steps)));
         let distinct = rest.iter().any(|((_, all), _)| !all);

@@ -281,6 +281,16 @@ impl Binder<'_, '_> {
             return Ok(Some((alias, None)));
         }
         let Some(place) = column? else { return Ok(None) };
+
+        // Outside its aggregates, HAVING knows only the columns that are grouped or selected.
+        let scope = &self.scopes[level];
+        if scope.visible == Aliases::Having && !self.is_stored() {
+            let value = self.offered(&scope.names.offers[place.0], place.1);
+            if !scope.keys.iter().chain(scope.aliases.iter().map(|it| &it.expr)).any(|it| it.same(&value)) {
+                return Ok(None);
+            }
+        }
+
         let tables = || self.scopes.iter().map(|scope| scope.names.offers.len()).sum::<usize>();
         if self.findings.is_some() && name.len() == 1 && tables() > 1 {
             self.found_columns(span, level, &[place]);

@@ -259,6 +259,9 @@ impl Binder<'_, '_> {
                     heads.push(self.one_item(tree, name)?);
                 }
                 SelectItem::ExprWithAlias { expr, alias } => {
+                    if alias.quote_style.is_none() && !self.is_stored() {
+                        crate::parse::reserved::admit_name(&alias.value)?;
+                    }
                     heads.push(self.one_item(expr, alias.value.clone())?)
                 }
                 SelectItem::Wildcard(options) if plain(options) => {

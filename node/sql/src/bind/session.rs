@@ -7,7 +7,7 @@ use crate::bind::call::wrong_count;
 use crate::bind::{Binder, Reach, cluster, refuse};
 use crate::expr::{Expr, Op, Strength, Type};
 use plait_base::{BootEpoch, ProposalId, Seqno, Slot};
-use plait_store::{Charset, Datum, Error};
+use plait_store::{Charset, ColumnType, Datum, Error};
 use sqlparser::ast::{Expr as Ast, Ident};
 use std::sync::Arc;
 
@@ -153,6 +153,9 @@ impl Binder<'_, '_> {
         // A variable holds a date as a text.
         if plait_store::is_moment(value.ty.kind) {
             value = self.cast(value, crate::function::Target::Text { chars_max: None, charset: None })?;
+        }
+        if value.ty.kind == ColumnType::Float {
+            value = self.number(value);
         }
         let ty = Type { nullable: true, members: None, ..value.ty.clone() };
         self.assigned.push((Arc::clone(&name), ty.clone()));

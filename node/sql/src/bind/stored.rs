@@ -47,6 +47,13 @@ impl Binder<'_, '_> {
         self.reach == Reach::Row && !self.seventh_rules
     }
 
+    /// Returns whether the text belongs to a table or a view that exists, or comes from a backup. It may have what a new
+    /// statement may not.
+    pub(super) fn is_stored(&self) -> bool {
+        let is_of_view = self.is_stored_view || self.view.is_some();
+        is_of_view || self.reach <= Reach::Clock || self.env.vars.client.backup_rules.is_some()
+    }
+
     /// Binds what a table needs for being written.
     pub fn target(&mut self, table: Table) -> Result<Target, Error> {
         let info = Arc::clone(&table.info);

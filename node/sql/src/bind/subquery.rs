@@ -6,6 +6,7 @@
 use crate::bind::expr::{bare, comparison, row_parts, wrong_width};
 use crate::bind::instant::instant;
 use crate::bind::query::Query;
+use crate::bind::scope::{Offer, Values};
 use crate::bind::select::Used;
 use crate::bind::tree::{Aggregate, Answer, Block, Fold, Frame, From, Grouping, Joins, Part, Subquery};
 use crate::bind::{Binder, Reach, unsupported};
@@ -14,7 +15,7 @@ use crate::expr::{Expr, Op, Type};
 use crate::function::operators::Comparison;
 use crate::function::types::BIGINT;
 use crate::parse::chains;
-use plait_store::Error;
+use plait_store::{ColumnType, Error};
 use sqlparser::ast::{self, BinaryOperator, Expr as Ast, UnaryOperator};
 
 /// A WHERE has at most this many semi-joins. Further subqueries run by themselves.
@@ -37,6 +38,18 @@ fn conjuncts(tree: &Ast) -> Vec<&Ast> {
     all
 }
 
+fn has_limit(query: &ast::Query) -> bool {
+    let mut open = vec![&*query.body];
+    while let Some(body) = open.pop() {
+        match body {
+            ast::SetExpr::Query(inner) if has_limit(inner) => return true,
+            ast::SetExpr::SetOperation { left, right, .. } => open.extend([&**left, right]),
+            _ => {}
+        }
+    }
+    query.limit_clause.is_some()
+}
+
 impl Binder<'_, '_> {
     /// Binds WHERE or ON into `joins`.
     pub(super) fn filter(&mut self, tree: &Ast, joins: &mut Joins) -> Result<(), Error> {
@@ -53,10 +66,45 @@ impl Binder<'_, '_> {
                 }
                 None => {
                     let mut condition = self.condition(tree)?;
+                    self.find_zero_dates(&mut condition)?;
                     self.use_keyed(&keyed, &mut condition);
                     condition.conjuncts(&mut joins.conditions);
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// In a WHERE, `IS NULL` also finds the zero date in a DATE or DATETIME column that is NOT NULL.
+    fn find_zero_dates(&mut self, condition: &mut Expr) -> Result<(), Error> {
+        let is_test = match &condition.op {
+            Op::Call(call) => call.function.name == "ISNULL",
+            op => matches!(op, Op::IsNull),
+        };
+        let scope = self.scope();
+        let column = condition.args.first().filter(|_| is_test && scope.clause == "where clause");
+        let Some(id) = column.and_then(Expr::as_column) else { return Ok(()) };
+
+        let has_zero = |offer: &Offer| {
+            let Values::Stored(info, first) = &offer.values else { return false };
+            let column = id.checked_sub(*first).and_then(|at| info.def.columns.get(at));
+            column.is_some_and(|it| {
+                !it.nullable && matches!(it.kind, ColumnType::Date | ColumnType::DateTime { .. })
+            })
+        };
+        if scope.names.offers.iter().any(has_zero) {
+            let is_zero = self.compare(Comparison::Eq, condition.args[0].clone(), Expr::int(0))?;
+            *condition = Expr::test(Op::Or, vec![condition.take(), is_zero]);
+        }
+        Ok(())
+    }
+
+    /// Refuses LIMIT in the subquery of IN, ANY or ALL, as both servers do.
+    fn admit_as_set(&self, query: &ast::Query) -> Result<(), Error> {
+        if has_limit(query) && !self.is_stored() {
+            return unsupported(
+                "LIMIT & IN/ALL/ANY/SOME subquery (as in MySQL; select from a derived table with the LIMIT)",
+            );
         }
         Ok(())
     }
@@ -76,6 +124,7 @@ impl Binder<'_, '_> {
         let (sought, query, not) = match tree {
             Ast::Exists { subquery, negated } => (None, subquery, *negated),
             Ast::In { expr, target: ast::InTarget::Subquery(query), negated: false, .. } => {
+                self.admit_as_set(query)?;
                 (Some(expr), query, false)
             }
             Ast::UnaryOp { op: UnaryOperator::Not, expr } => match bare(expr) {
@@ -168,7 +217,7 @@ impl Binder<'_, '_> {
         if block.items.len() != width {
             return wrong_width(width);
         }
-        let ty = Type { nullable: true, ..block.items[at].ty.clone() };
+        let ty = Type { nullable: true, members: None, ..block.items[at].ty.clone() };
         Ok(self.subquery(Subquery { frame, block, answer: Answer::Value(at) }, Vec::new(), ty))
     }
 
@@ -187,6 +236,7 @@ impl Binder<'_, '_> {
 
     /// `sought IN (query)`.
     fn contains(&mut self, sought: &Ast, query: &ast::Query) -> Result<Expr, Error> {
+        self.admit_as_set(query)?;
         let mut sought = self.sought(sought)?;
         let (mut block, frame) = self.apart(|binder| Ok(binder.query_for(query, Used::Rows)?.block))?;
         if sought.len() != block.items.len() {
@@ -215,6 +265,7 @@ impl Binder<'_, '_> {
                 why: "ANY and ALL stand between a comparison and a subquery".into(),
             });
         };
+        self.admit_as_set(query)?;
         if (how, all) == (Comparison::Eq, false) || (how, all) == (Comparison::NotEq, true) {
             return Ok(self.contains(left, query)?.negated(all));
         }

@@ -71,6 +71,8 @@ pub struct Block {
     pub counts: bool,
     /// STRAIGHT_JOIN: the tables are read in the order in which they are written.
     pub straight: bool,
+    /// True for a derived table that MySQL would merge, so that its quotients keep the digits that they do not show.
+    pub keeps_digits: bool,
 }
 
 /// Tables that can be joined in any order, and the conditions on their rows. Without tables there is one row.

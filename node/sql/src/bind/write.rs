@@ -144,8 +144,12 @@ impl Binder<'_, '_> {
                 );
             }
             for (item, variable) in block.items.iter_mut().zip(variables) {
-                if let Variable::Local(at) = variable {
-                    *item = self.assignable(item.take(), self.locals.column(*at).kind);
+                match variable {
+                    Variable::Local(at) => *item = self.assignable(item.take(), self.locals.column(*at).kind),
+                    Variable::User(_) if item.ty.kind == ColumnType::Float => {
+                        *item = self.number(item.take())
+                    }
+                    _ => {}
                 }
             }
         }

@@ -7,6 +7,7 @@
 
 use crate::bind::tree::Table;
 use crate::bind::{Needs, refuse};
+use crate::parse::command::{Command, Definition};
 use crate::parse::cursor::Cursor;
 use crate::parse::name::TableRef;
 use crate::parse::text::Tokens;
@@ -71,9 +72,7 @@ pub(crate) fn unlock(vars: &Vars, answers: bool) -> Option<Action> {
 /// Plans `FLUSH TABLES WITH READ LOCK`: the locks of all tables, which let readers pass.
 pub(crate) fn read_lock(vars: &Vars) -> Result<Action, Error> {
     if vars.locks.has_tables() {
-        let why =
-            "Can't execute the given command because you have active locked tables or an active transaction";
-        return Err(crate::ddl::refuse(1192, "HY000", why.to_owned()));
+        return Err(has_locked_tables());
     }
     Ok(if vars.locks.has(READ_LOCK) { Action::Commit } else { aside(Ask::ReadLock { wait: patience(vars) }) })
 }
@@ -108,15 +107,62 @@ pub(crate) fn admit(needs: &Needs, written: &[&Table], env: &Env<'_>) -> Result<
         locked.peek().is_some() && locked.all(|(_, locked_as)| locked_as != alias)
     });
     if let Some(name) = lacks_lock.or(lacks_alias.map(|(_, alias)| alias.as_str())) {
-        return refuse(1100, "HY000", format!("Table '{name}' was not locked with LOCK TABLES"));
+        return not_locked(name);
     }
 
     let for_update = used().filter(|_| needs.for_update && needs.tables.len() == 1);
     let mut written = written.iter().copied().filter(|it| !it.temporary).chain(for_update);
-    written.find(|table| mode(table) == Some(LockMode::TableRead)).map_or(Ok(()), |table| {
-        let name = names::bare(table.info.name());
-        refuse(1099, "HY000", format!("Table '{name}' was locked with a READ lock and can't be updated"))
-    })
+    let read_only = written.find(|table| mode(table) == Some(LockMode::TableRead));
+    read_only.map_or(Ok(()), |table| locked_for_reading(names::bare(table.info.name())))
+}
+
+/// Like [`admit`], for a change of a definition.
+pub(crate) fn admit_command(command: &Command, vars: &Vars) -> Result<(), Error> {
+    use Definition::{
+        AlterDatabase, AlterRoutine, CreateDatabase, CreateRoutine, CreateView, DropDatabase, DropRoutine,
+    };
+    if vars.locks.aliases.is_empty() || !vars.locks.has_tables() {
+        return Ok(());
+    }
+
+    let tables = match command {
+        Command::Define(Definition::CreateTable(made)) if !made.temporary => std::slice::from_ref(&made.name),
+        Command::Define(Definition::AlterTable(alter)) => std::slice::from_ref(&alter.table),
+        Command::Define(Definition::CreateTrigger(trigger)) => std::slice::from_ref(&trigger.table),
+        Command::Define(Definition::Truncate(table)) => std::slice::from_ref(table),
+        Command::Drop { tables, temporary: false, views: false, .. } => tables,
+        Command::Drop { views: true, .. }
+        | Command::Define(CreateView(_) | CreateRoutine(_) | AlterRoutine { .. } | DropRoutine { .. })
+        | Command::Define(CreateDatabase { .. } | AlterDatabase { .. } | DropDatabase { .. }) => {
+            return Err(has_locked_tables());
+        }
+        _ => &[],
+    };
+
+    for table in tables {
+        let name = vars.table(table)?;
+        match vars.locks.mode_of(&name).or_else(|| vars.locks.mode_of(&table_on_node(&name, vars.slot))) {
+            _ if vars.temporary.table(&name).is_some() => {}
+            None => return not_locked(&table.name),
+            Some(LockMode::TableRead) => return locked_for_reading(&table.name),
+            Some(_) => {}
+        }
+    }
+    Ok(())
+}
+
+fn not_locked(name: &str) -> Result<(), Error> {
+    refuse(1100, "HY000", format!("Table '{name}' was not locked with LOCK TABLES"))
+}
+
+fn locked_for_reading(name: &str) -> Result<(), Error> {
+    refuse(1099, "HY000", format!("Table '{name}' was locked with a READ lock and can't be updated"))
+}
+
+fn has_locked_tables() -> Error {
+    let why =
+        "Can't execute the given command because you have active locked tables or an active transaction";
+    crate::ddl::refuse(1192, "HY000", why)
 }
 
 /// A lock that another session holds on a table, and that conflicts with the current statement's use of it. With a

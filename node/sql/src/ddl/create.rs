@@ -57,6 +57,7 @@ fn built(
 ) -> Result<TableDef, Error> {
     let outer = database::existing(it.store, it.vars, it.vars.split(&name).0)?;
     let mut draft = Draft::of(TableDef { name, ..TableDef::default() }, it);
+    draft.has_free_size = !selected.is_empty();
     draft.options(&table.options, outer, it.vars)?;
     let written = table.elements.iter().filter_map(|element| match element {
         Element::Column(syntax) => Some(&**syntax),

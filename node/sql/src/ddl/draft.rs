@@ -24,6 +24,8 @@ pub struct Draft {
     is_mixed: bool,
     /// True if the table may have what InnoDB refuses, because it has that already or comes from a backup.
     is_beyond_innodb: bool,
+    /// True if its row may be larger than MySQL allows, because it is so already or a query chooses its types.
+    pub has_free_size: bool,
     /// The options of the statement.
     options: Options,
     /// For each new foreign key: its position, and the name of the index to create for it.
@@ -58,6 +60,7 @@ impl Draft {
         };
         let is_beyond_innodb = it.vars.client.backup_rules.is_some() || innodb::admit(&def).is_err();
         Draft {
+            has_free_size: innodb::admit_row(&def).is_err(),
             def,
             rules: agreed.min(of_source),
             is_mixed: !it.has_new_rules(),
@@ -414,6 +417,9 @@ impl Draft {
         }
         if !self.is_beyond_innodb {
             innodb::admit(&def)?;
+            if !self.has_free_size {
+                innodb::admit_row(&def)?;
+            }
             innodb::admit_options(&def, &self.options, vars.number("innodb_strict_mode") == 1)?;
         }
         crate::bind::stored::check_computed(&def)?;

@@ -9,6 +9,7 @@ use plait_store::op::Source;
 use plait_store::{Column, ColumnType, Error, Form, IndexPart, Referential, TableDef};
 use std::mem::discriminant;
 
+const ROW_BYTES_MAX: u64 = 65_535;
 const KEY_BYTES_MAX: u64 = 3072;
 const COMPACT_PART_BYTES_MAX: u64 = 767;
 
@@ -55,6 +56,34 @@ pub fn admit_options(def: &TableDef, options: &Options, is_strict: bool) -> Resu
         )),
         _ => Ok(()),
     }
+}
+
+/// Refuses a table whose row can have more than 65,535 bytes. The contents of a TEXT or BLOB do not count.
+pub fn admit_row(def: &TableDef) -> Result<(), Error> {
+    let bytes = |(at, column): (usize, &Column)| match column.kind {
+        ColumnType::Int { bits } | ColumnType::UInt { bits }
+            if matches!(column.form, Form::Plain | Form::Width(_)) =>
+        {
+            u64::from(bits / 8)
+        }
+        kind if long(kind) || column.form == Form::Tiny => 9,
+        _ => match string_bytes(def, &[IndexPart { column: at, ..IndexPart::default() }]) {
+            bytes if column.form == Form::Fixed => bytes,
+            // A VARCHAR stores its length, and any other type has a byte at least.
+            bytes => bytes + 1 + u64::from(bytes > 255),
+        },
+    };
+    let stored =
+        def.visible().iter().enumerate().filter(|(_, it)| it.generated.as_ref().is_none_or(|it| it.stored));
+    let flags = stored.clone().filter(|(_, column)| column.nullable).count().div_ceil(8) as u64;
+
+    if stored.map(bytes).sum::<u64>() + flags > ROW_BYTES_MAX {
+        let message = format!(
+            "Row size too large. The maximum row size, not counting BLOBs, is {ROW_BYTES_MAX}. Change some columns to TEXT or BLOB"
+        );
+        return Err(refuse(1118, "42000", message));
+    }
+    Ok(())
 }
 
 /// The greatest size of the strings in a key.

@@ -11,6 +11,7 @@ use crate::function::like::like;
 use crate::function::operators::{Arith, Comparison, arith, bits, compare, invert, negate};
 use crate::function::reals::are_near;
 use crate::function::{Call, Checks, letters, out_of_range};
+use crate::write::convert;
 use plait_store::{Collation, ColumnType, Datum, Decimal, Error, Members, Value};
 use std::cmp::Ordering;
 
@@ -163,6 +164,7 @@ fn unary<'a>(expr: &Expr, datum: Datum<'a>, checks: &Checks) -> Result<Datum<'a>
         Op::Invert => invert(&datum, checks)?,
         Op::Member(members) => member(members, &datum.to_text().unwrap_or_default()),
         Op::Zoned(zone) => Datum::text(zone.to_local(&datum.to_text().unwrap_or_default())),
+        Op::Fit(column) => Datum::of(&convert(column, datum, expr.args[0].ty.kind, checks, 1)?).into_owned(),
         Op::Cast(target) => {
             checks.collation.set(expr.args[0].ty.collation);
             checks.reads(datum.bytes());

@@ -45,6 +45,9 @@ impl Parsed {
         let parser = search.table.info.def.indexes[search.index].parser;
         let (text, mut parsed) =
             (sought.to_text().unwrap_or_default(), Parsed { parser, ..Parsed::default() });
+        if search.boolean && parser == Parser::Words {
+            super::search_syntax::admit(&text)?;
+        }
         parsed.terms = match (parser, search.boolean) {
             (Parser::Ngrams, false) => {
                 let pairs = parser.words(&text).filter_map(|pair| parsed.word(pair, false));
@@ -112,6 +115,7 @@ impl Parsed {
                     operator = first;
                     continue;
                 }
+                ' ' => continue,
                 _ => None,
             };
             // No row has a required word that the key leaves out.

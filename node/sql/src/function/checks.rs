@@ -227,8 +227,13 @@ impl Checks {
     pub fn compare_as(&self, a: &Datum, b: &Datum, collation: Collation) -> Result<Option<Ordering>, Error> {
         let Some((order, fit)) = a.compare_as(b, collation) else { return Ok(None) };
         if fit == Fit::Part {
-            let text = if matches!(a, Datum::Text(_) | Datum::Bytes(_)) { a } else { b };
-            self.doubt(1292, "22007", || truncated("DOUBLE", text))?;
+            let (text, number) = if matches!(a, Datum::Text(_) | Datum::Bytes(_)) { (a, b) } else { (b, a) };
+            // As in MySQL, an empty text is the number 0, except beside a decimal.
+            let is_zero =
+                text.bytes() == 0 && !matches!(number, Datum::Dec(_)) && !self.evaluates_definition();
+            if !is_zero {
+                self.doubt(1292, "22007", || truncated("DOUBLE", text))?;
+            }
         }
         Ok(Some(order))
     }

@@ -47,6 +47,7 @@ pub fn data_type_in(p: &mut Parser<'_>, default: Collation) -> Result<Column, Er
 }
 
 pub fn column(p: &mut Parser<'_>) -> Result<ColumnSyntax, Error> {
+    super::reserved::admit_next_name(p)?;
     let name = p.name()?;
     let serial = p.eat("SERIAL");
     let mut written = match serial {

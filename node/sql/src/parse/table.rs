@@ -127,6 +127,9 @@ const MISSING_OPTIONS: &[&str] = &[
 /// Reads what follows the word TABLE.
 pub fn create_table(p: &mut Parser<'_>, source: &Source) -> Result<CreateTable, Error> {
     let if_not_exists = p.eat("IF NOT EXISTS");
+    if !p.sign_at(1, '.') {
+        super::reserved::admit_next_name(p)?;
+    }
     let (name, elements, options) = (p.table()?, Vec::new(), Options::default());
     let mut it = CreateTable {
         name,

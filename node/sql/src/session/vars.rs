@@ -37,7 +37,7 @@ const USER_VAR_BYTES_MAX: usize = 16 << 20;
 #[derive(Debug)]
 pub struct Vars {
     /// Slot of the node. It determines which ids the node generates (their remainder modulo 3).
-    pub(super) slot: Slot,
+    pub(crate) slot: Slot,
     /// True if generated ids rise in steps of one.
     pub(super) has_dense_ids: bool,
     pub state: SessionState,
