@@ -1614,3 +1614,83 @@ CREATE TABLE t (id INT PRIMARY KEY, p DECIMAL(10,2), st ENUM('new', 'paid', 'can
 INSERT INTO t VALUES (1, 19.99, 'new', 1.1), (2, 100.05, 'cancelled', 2)
 SELECT w INTO @w FROM t WHERE id = 1
 SELECT @w, COUNT(*) FROM t WHERE w = @w
+
+-- GROUP BY or the select list settles an ambiguous name in HAVING.
+CREATE TABLE a (id INT PRIMARY KEY, name VARCHAR(9), c VARCHAR(9) COLLATE utf8mb4_unicode_ci, top INT)
+CREATE TABLE b (id INT PRIMARY KEY, a INT, name VARCHAR(9))
+INSERT INTO a VALUES (1, 'p', 'p', 7), (2, 'q', 'q', 8)
+INSERT INTO b VALUES (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y')
+SELECT COUNT(*) FROM a JOIN b ON b.a = a.id GROUP BY a.id HAVING id = 1
+SELECT b.name n, COUNT(*) FROM a JOIN b ON b.a = a.id GROUP BY b.name HAVING name = 'x'
+SELECT a.id k FROM a JOIN b ON b.a = a.id HAVING id = 1
+
+-- A subquery of HAVING can use an outer aggregate.
+CREATE TABLE a (id INT PRIMARY KEY, name VARCHAR(9), c VARCHAR(9) COLLATE utf8mb4_unicode_ci, top INT)
+CREATE TABLE b (id INT PRIMARY KEY, a INT, name VARCHAR(9))
+INSERT INTO a VALUES (1, 'p', 'p', 7), (2, 'q', 'q', 8)
+INSERT INTO b VALUES (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y')
+SELECT a FROM b GROUP BY a HAVING EXISTS (SELECT 1 FROM a WHERE a.id = MAX(b.id))
+
+-- Words of other dialects are names.
+CREATE TABLE a (id INT PRIMARY KEY, name VARCHAR(9), c VARCHAR(9) COLLATE utf8mb4_unicode_ci, top INT)
+CREATE TABLE b (id INT PRIMARY KEY, a INT, name VARCHAR(9))
+INSERT INTO a VALUES (1, 'p', 'p', 7), (2, 'q', 'q', 8)
+INSERT INTO b VALUES (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y')
+SELECT top FROM a ORDER BY id
+SELECT 1 end, 1 sort, 1 view, 1 top, 1 cluster, 1 distribute, 1 format, 1 sample, 1 pivot, 1 start, 1 open, 1 global, 1 settings, 1 output, 1 exclude
+SELECT COUNT(end.id) FROM a end WHERE id > 0
+SELECT COUNT(sort.id) FROM a sort WHERE id > 0
+SELECT COUNT(view.id) FROM a view WHERE id > 0
+SELECT COUNT(top.id) FROM a top WHERE id > 0
+SELECT COUNT(cluster.id) FROM a cluster WHERE id > 0
+SELECT COUNT(distribute.id) FROM a distribute WHERE id > 0
+SELECT COUNT(format.id) FROM a format WHERE id > 0
+SELECT COUNT(sample.id) FROM a sample WHERE id > 0
+SELECT COUNT(pivot.id) FROM a pivot WHERE id > 0
+SELECT COUNT(start.id) FROM a start WHERE id > 0
+SELECT COUNT(open.id) FROM a open WHERE id > 0
+SELECT COUNT(global.id) FROM a global WHERE id > 0
+SELECT COUNT(settings.id) FROM a settings WHERE id > 0
+SELECT COUNT(output.id) FROM a output WHERE id > 0
+SELECT COUNT(exclude.id) FROM a exclude WHERE id > 0
+
+-- A UNION refuses columns of two collations.
+CREATE TABLE a (id INT PRIMARY KEY, name VARCHAR(9), c VARCHAR(9) COLLATE utf8mb4_unicode_ci, top INT)
+CREATE TABLE b (id INT PRIMARY KEY, a INT, name VARCHAR(9))
+INSERT INTO a VALUES (1, 'p', 'p', 7), (2, 'q', 'q', 8)
+INSERT INTO b VALUES (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y')
+SELECT name FROM a UNION ALL SELECT c FROM a
+
+-- A window adds quotients by the digits that they show.
+CREATE TABLE t (q INT)
+INSERT INTO t VALUES (1), (1), (1)
+SELECT SUM(q / 3) OVER (), AVG(q / 3) OVER () FROM t
+SELECT SUM(r) FROM (SELECT q, q / 3 r FROM t) s GROUP BY q
+SELECT SUM(r) FROM (SELECT q / 3 r FROM t) s
+
+-- A boolean operator holds for each part of a word.
+CREATE TABLE t (id INT PRIMARY KEY, s TEXT, FULLTEXT (s))
+INSERT INTO t VALUES (1, 'red apple pie'), (2, 'green apple-juice'), (3, 'example.com')
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+apple.pie' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+apple.pie*' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+example.com' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('+apple, pie' IN BOOLEAN MODE) ORDER BY id
+SELECT id FROM t WHERE MATCH (s) AGAINST ('apple.example' IN BOOLEAN MODE) ORDER BY id
+
+-- A VIRTUAL column counts for the size of a row.
+CREATE TABLE t (a VARCHAR(10000), b VARCHAR(10000) AS (UPPER(a)) VIRTUAL)
+
+-- ALTER needs the lock of the table's own name.
+CREATE TABLE t (n INT)
+LOCK TABLES t AS z WRITE
+ALTER TABLE t COMMENT 'x'
+
+-- CONVERT TO refuses a VARCHAR that becomes too long.
+CREATE TABLE t (a VARCHAR(21000)) CHARSET utf8mb3
+ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4
+
+-- A decimal's arithmetic ends at a NULL.
+CREATE TABLE t (d DECIMAL(5,2), z DECIMAL(5,2))
+INSERT INTO t VALUES (NULL, 0)
+UPDATE t SET z = d + 1 / z
+SELECT z FROM t

@@ -166,3 +166,23 @@ ALTER TABLE t MODIFY n BIGINT
 
 -- A blank may not follow COUNT.
 SELECT COUNT (*)
+
+-- EXISTS passes over DISTINCT before an offset.
+CREATE TABLE a (id INT PRIMARY KEY, name VARCHAR(9), c VARCHAR(9) COLLATE utf8mb4_unicode_ci, top INT)
+CREATE TABLE b (id INT PRIMARY KEY, a INT, name VARCHAR(9))
+INSERT INTO a VALUES (1, 'p', 'p', 7), (2, 'q', 'q', 8)
+INSERT INTO b VALUES (1, 1, 'x'), (2, 1, 'x'), (3, 2, 'y')
+SELECT EXISTS (SELECT DISTINCT a FROM b LIMIT 2, 1)
+
+-- A view's column may be NOT NULL.
+CREATE TABLE t (id INT PRIMARY KEY)
+CREATE VIEW w AS SELECT id FROM t
+SELECT is_nullable FROM information_schema.columns WHERE table_schema = 'v' AND table_name = 'w'
+
+-- A new primary key checks a row's unchanged foreign key.
+CREATE TABLE p (id INT PRIMARY KEY)
+CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id))
+SET foreign_key_checks = 0
+INSERT INTO c VALUES (1, 99)
+SET foreign_key_checks = 1
+UPDATE c SET id = 2

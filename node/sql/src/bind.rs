@@ -153,6 +153,8 @@ pub struct Binder<'a, 'e> {
     view: Option<(String, u32)>,
     /// True if the statement is itself the query of a stored view.
     is_stored_view: bool,
+    /// True while the arguments of an aggregate are bound.
+    is_in_aggregate: bool,
     /// The definer of the view that is being bound; `None` if the session's own rights count.
     owner: Option<String>,
     /// The columns of the view whose outermost SELECT is bound next.
@@ -209,6 +211,7 @@ impl<'a, 'e> Binder<'a, 'e> {
             assigned: Vec::new(),
             view: None,
             is_stored_view: false,
+            is_in_aggregate: false,
             owner: None,
             kept: None,
             findings: None,

@@ -59,7 +59,9 @@ impl Binder<'_, '_> {
         let inside = if scope.visible == Aliases::Hidden { Aliases::Hidden } else { Aliases::Ordering };
         let before = (std::mem::replace(&mut scope.visible, inside), std::mem::take(&mut scope.may_window));
         let allowed = std::mem::take(&mut scope.may_aggregate);
+        let was_in_aggregate = std::mem::replace(&mut self.is_in_aggregate, true);
         let bound = self.folding(name, fold.clone(), call);
+        self.is_in_aggregate = was_in_aggregate;
         let scope = self.scope();
         (scope.may_aggregate, (scope.visible, scope.may_window)) = (allowed, before);
         let (aggregate, ty) = bound?;
@@ -249,7 +251,11 @@ impl Binder<'_, '_> {
     ) -> Result<(Window, Type), Error> {
         let (function, of, ty) = match self.fold(name) {
             Some(fold) => {
-                let (of, ty) = self.folding(name, fold, call)?;
+                let (mut of, ty) = self.folding(name, fold, call)?;
+                // MySQL reads a window's rows from a temporary table.
+                if matches!(of.fold, Fold::Sum | Fold::Avg) {
+                    self.round_to_shown(&mut of.args[0]);
+                }
                 if of.distinct || !of.order.is_empty() {
                     return unsupported(format!("DISTINCT and ORDER BY in {name} as a window function"));
                 }

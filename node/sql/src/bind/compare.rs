@@ -147,7 +147,9 @@ impl Binder<'_, '_> {
             return;
         }
 
-        let is_short = |text: Datum| text.bytes() + usize::from(scale) <= f64::DIGITS as usize;
+        let is_short = |text: Datum| {
+            text.to_text().unwrap_or_default().len() + usize::from(scale) <= f64::DIGITS as usize
+        };
         let mut texts = others.iter().filter(|other| other.ty.is_text() && !other.ty.is_null());
         if texts.any(|text| !self.literal_value(text).is_some_and(is_short)) {
             self.convert(number, Target::Double);

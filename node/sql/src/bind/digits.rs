@@ -114,10 +114,13 @@ impl Binder<'_, '_> {
         let is_streamed =
             relations.iter().any(|it| has_index_for(it, keys) || needs_sort && has_all(it, keys));
 
+        let derived = || relations.iter().filter(|it| matches!(it.source, Source::Derived { .. }));
+        let is_derived =
+            |part: &Expr| part.as_column().is_some_and(|id| derived().any(|it| it.columns.contains(&id)));
         let sums =
             aggregates.iter_mut().filter(|(_, it)| !is_streamed && matches!(it.fold, Fold::Sum | Fold::Avg));
         for summand in sums.map(|(_, aggregate)| &mut aggregate.args[0]) {
-            if summand.any(&mut |part| matches!(part.op, Op::Arith(Arith::Div))) {
+            if summand.any(&mut |part| matches!(part.op, Op::Arith(Arith::Div)) || is_derived(part)) {
                 self.round_to_shown(summand);
             }
         }
@@ -137,7 +140,7 @@ impl Binder<'_, '_> {
         }
     }
 
-    fn round_to_shown(&self, expr: &mut Expr) {
+    pub(super) fn round_to_shown(&self, expr: &mut Expr) {
         if let ColumnType::Decimal { scale, .. } = expr.ty.kind {
             self.convert(expr, Target::Decimal { digits: DIGITS_MAX, scale });
         }

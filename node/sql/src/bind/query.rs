@@ -9,7 +9,7 @@ use crate::bind::scope::{Names, Offer, Values, same_name};
 use crate::bind::select::{Tail, Used};
 use crate::bind::tree::{Block, Joins, Part, Relation, Set, Source};
 use crate::bind::{Binder, clipped, refuse, unsupported};
-use crate::expr::{ColumnId, Expr, Op, Type};
+use crate::expr::{ColumnId, Expr, Op, Strength, Type};
 use crate::function::types::width;
 use plait_store::{Collation, Column, ColumnHead, ColumnType, Datum, Error, is_moment};
 use sqlparser::ast::{self, SetExpr, SetOperator, SetQuantifier};
@@ -291,6 +291,9 @@ impl Binder<'_, '_> {
             let mut items: Vec<_> = parts.iter_mut().map(|part| &mut part.block.items[at]).collect();
             self.align_instants(&mut items);
             let ty = Type { members: None, ..widest(items.iter().map(|item| &item.ty), "UNION")? };
+            if ty.strength == Strength::Mixed && !self.is_stored() {
+                return refuse(1271, "HY000", "Illegal mix of collations for operation 'UNION'");
+            }
             let ty = self.scaled(ty, items.iter().map(|item| &item.ty), None);
             let texts = items.iter().filter(|item| !item.ty.is_number());
             let chars_max = texts.map(|item| width(item.ty.kind)).max().unwrap_or(0);

@@ -268,7 +268,12 @@ impl Binder<'_, '_> {
         described: bool,
     ) -> Result<Option<(Expr, Option<ColumnHead>)>, Error> {
         let scope = &self.scopes[level];
-        let column = scope.names.find(name, scope.clause);
+        let column = match (scope.names.find(name, scope.clause), name) {
+            (Err(error), [name]) if scope.visible == Aliases::Having => {
+                self.settled(scope, name).ok_or(error).map(Some)
+            }
+            (found, _) => found,
+        };
         let value = |place: Place| self.offered(&scope.names.offers[place.0], place.1);
         let column_first = match (&column, scope.visible) {
             (_, Aliases::Hidden) => true,
@@ -284,7 +289,7 @@ impl Binder<'_, '_> {
 
         // Outside its aggregates, HAVING knows only the columns that are grouped or selected.
         let scope = &self.scopes[level];
-        if scope.visible == Aliases::Having && !self.is_stored() {
+        if scope.visible == Aliases::Having && !self.is_in_aggregate && !self.is_stored() {
             let value = self.offered(&scope.names.offers[place.0], place.1);
             if !scope.keys.iter().chain(scope.aliases.iter().map(|it| &it.expr)).any(|it| it.same(&value)) {
                 return Ok(None);
@@ -301,6 +306,21 @@ impl Binder<'_, '_> {
         let expr = self.offered(offer, place.1);
         self.grow(super::size_of(&expr))?;
         Ok(Some((expr, head)))
+    }
+
+    /// Of several columns with one name, the only one that is grouped, or else the only one that is selected.
+    fn settled(&self, scope: &Scope, name: &str) -> Option<Place> {
+        let only_among = |used: Vec<&Expr>| {
+            let offers = scope.names.offers.iter().enumerate();
+            let mut places = offers.filter_map(|(at, offer)| {
+                let column = offer.position(name)?;
+                let value = self.offered(offer, column);
+                used.iter().any(|it| it.same(&value)).then_some((at, column))
+            });
+            places.next().filter(|_| places.next().is_none())
+        };
+        only_among(scope.keys.iter().collect())
+            .or_else(|| only_among(scope.aliases.iter().map(|it| &it.expr).collect()))
     }
 
     /// The item of a select list that has this name.

@@ -102,10 +102,8 @@ pub(crate) fn admit(needs: &Needs, written: &[&Table], env: &Env<'_>) -> Result<
     let used = || needs.tables.iter().map(|(_, it)| it).filter(|it| !it.temporary && !it.info.is_view());
     let mode = |table: &Table| env.vars.locks.mode_of(&locked_as(table.info.name(), env));
     let lacks_lock = used().find(|table| mode(table).is_none()).map(|table| names::bare(table.info.name()));
-    let lacks_alias = needs.aliases.iter().find(|(info, alias)| {
-        let mut locked = env.vars.locks.aliases.iter().filter(|(table, _)| table == info.name()).peekable();
-        locked.peek().is_some() && locked.all(|(_, locked_as)| locked_as != alias)
-    });
+    let lacks_alias =
+        needs.aliases.iter().find(|(info, alias)| has_other_aliases(env.vars, info.name(), alias));
     if let Some(name) = lacks_lock.or(lacks_alias.map(|(_, alias)| alias.as_str())) {
         return not_locked(name);
     }
@@ -144,11 +142,18 @@ pub(crate) fn admit_command(command: &Command, vars: &Vars) -> Result<(), Error>
         match vars.locks.mode_of(&name).or_else(|| vars.locks.mode_of(&table_on_node(&name, vars.slot))) {
             _ if vars.temporary.table(&name).is_some() => {}
             None => return not_locked(&table.name),
+            Some(_) if has_other_aliases(vars, &name, &table.name) => return not_locked(&table.name),
             Some(LockMode::TableRead) => return locked_for_reading(&table.name),
             Some(_) => {}
         }
     }
     Ok(())
+}
+
+/// Returns whether `LOCK TABLES` has named a table, but never by this alias.
+fn has_other_aliases(vars: &Vars, table: &str, alias: &str) -> bool {
+    let mut locked = vars.locks.aliases.iter().filter(|(name, _)| name == table).peekable();
+    locked.peek().is_some() && locked.all(|(_, own)| own != alias)
 }
 
 fn not_locked(name: &str) -> Result<(), Error> {

@@ -5,7 +5,7 @@
 //! column's cells come from. The result is one operation for the log.
 
 use crate::ddl::alter::{Planner, may_move};
-use crate::ddl::column::{collate, defined};
+use crate::ddl::column::{admit_length, collate, defined};
 use crate::ddl::draft::{Draft, size};
 use crate::ddl::{database, hidden, long, not_agreed, refuse};
 use crate::function::Checks;
@@ -250,6 +250,9 @@ impl Altered<'_> {
         let outer = database::existing(it.databases, it.vars, it.vars.split(&self.old.name).0)?;
         let collation = it.vars.defaults().resolve(declared, outer)?;
         self.draft.def.collation = collation;
+        if it.vars.mode().strict() {
+            self.draft.def.columns.iter().try_for_each(|column| admit_length(column, collation))?;
+        }
         self.draft.def.columns.iter_mut().for_each(|column| collate(column, collation));
         Ok(())
     }

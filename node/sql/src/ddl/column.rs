@@ -14,17 +14,27 @@ const VARCHAR_BYTES_MAX: u32 = 65_532;
 /// The column of a type. `outer` is the collation of a text that names none.
 pub fn typed(written: &Type, outer: Collation, defaults: Defaults) -> Result<Column, Error> {
     let mut column = written.column.clone();
-    let ColumnType::Text { chars_max } = column.kind else { return Ok(column) };
+    let ColumnType::Text { .. } = column.kind else { return Ok(column) };
     let collation = defaults.resolve(written.declared, outer)?;
     let width = collation.charset().bytes_max();
     if let Some(chars) = written.holds_chars {
         let (chars_max, form) = smallest(chars.saturating_mul(width.into()));
         (column.kind, column.form) = (ColumnType::Text { chars_max }, form);
-    } else if is_too_long(&column, chars_max, collation) {
-        return Err(too_long(chars_max.into(), VARCHAR_BYTES_MAX / width));
+    } else {
+        admit_length(&column, collation)?;
     }
     collate(&mut column, collation);
     Ok(column)
+}
+
+/// Refuses a VARCHAR that is too long for the character set of this collation.
+pub fn admit_length(column: &Column, collation: Collation) -> Result<(), Error> {
+    match column.kind {
+        ColumnType::Text { chars_max } if is_too_long(column, chars_max, collation) => {
+            Err(too_long(chars_max.into(), VARCHAR_BYTES_MAX / collation.charset().bytes_max()))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn is_too_long(column: &Column, chars_max: u32, collation: Collation) -> bool {

@@ -73,11 +73,10 @@ pub fn admit_row(def: &TableDef) -> Result<(), Error> {
             bytes => bytes + 1 + u64::from(bytes > 255),
         },
     };
-    let stored =
-        def.visible().iter().enumerate().filter(|(_, it)| it.generated.as_ref().is_none_or(|it| it.stored));
-    let flags = stored.clone().filter(|(_, column)| column.nullable).count().div_ceil(8) as u64;
+    let columns = def.visible();
+    let flags = columns.iter().filter(|column| column.nullable).count().div_ceil(8) as u64;
 
-    if stored.map(bytes).sum::<u64>() + flags > ROW_BYTES_MAX {
+    if columns.iter().enumerate().map(bytes).sum::<u64>() + flags > ROW_BYTES_MAX {
         let message = format!(
             "Row size too large. The maximum row size, not counting BLOBs, is {ROW_BYTES_MAX}. Change some columns to TEXT or BLOB"
         );

@@ -214,11 +214,14 @@ fn member<'a>(members: &Members, text: &str) -> Datum<'a> {
 
 fn binary<'a, S: Surroundings>(expr: &'a Expr, row: &'a [Value], s: &mut S) -> Evaluated<'a> {
     let a = expr.args[0].eval(row, s)?;
-    // As in MySQL, a comparison with NULL on its left does not evaluate its right. A definition does, because logs depend on its errors.
-    if a.is_null()
-        && matches!(expr.op, Op::Compare(how, _) if how != Comparison::Same)
-        && !s.checks().evaluates_definition()
-    {
+    // As in MySQL, a comparison or a decimal's arithmetic with NULL on its left does not evaluate its right. A definition does,
+    // because logs depend on its errors.
+    let is_lazy = || match expr.op {
+        Op::Compare(how, _) => how != Comparison::Same,
+        Op::Arith(_) => matches!(expr.ty.kind, ColumnType::Decimal { .. }),
+        _ => false,
+    };
+    if a.is_null() && is_lazy() && !s.checks().evaluates_definition() {
         return Ok(Datum::Null);
     }
     let b = expr.args[1].eval(row, s)?;

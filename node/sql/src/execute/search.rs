@@ -122,7 +122,15 @@ impl Parsed {
             let is_required = operator == '+' && (length > 0 || matches!(first, '"' | '('));
             let sought = sought.or_else(|| is_required.then(|| Sought::Group(Vec::new())));
             terms.extend(sought.map(|sought| Term(operator, sought)));
-            operator = ' ';
+
+            // In `+shop.com`, the operator holds for each part of the word.
+            let behind =
+                rest.trim_start_matches(|sign| !is_letter(sign) && !" \t\n+-<>~*()@%\"".contains(sign));
+            if length > 0 && behind.starts_with(is_letter) && self.parser == Parser::Words {
+                *rest = behind;
+            } else {
+                operator = ' ';
+            }
         }
         Ok(terms)
     }

@@ -229,8 +229,8 @@ impl Checks {
         if fit == Fit::Part {
             let (text, number) = if matches!(a, Datum::Text(_) | Datum::Bytes(_)) { (a, b) } else { (b, a) };
             // As in MySQL, an empty text is the number 0, except beside a decimal.
-            let is_zero =
-                text.bytes() == 0 && !matches!(number, Datum::Dec(_)) && !self.evaluates_definition();
+            let is_empty = matches!(text, Datum::Text(text) if text.is_empty());
+            let is_zero = is_empty && !matches!(number, Datum::Dec(_)) && !self.evaluates_definition();
             if !is_zero {
                 self.doubt(1292, "22007", || truncated("DOUBLE", text))?;
             }

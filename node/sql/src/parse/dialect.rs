@@ -56,6 +56,39 @@ const SIGN: u8 = 50;
 /// Precedence of `->`, `->>` and `:=` towards their left, where only a name can stand.
 const NAME: u8 = 58;
 
+/// Returns whether the parser would take a word for a clause of another dialect. In MySQL it is a name.
+pub fn is_foreign(keyword: Keyword) -> bool {
+    use Keyword::{
+        ANTI, ASOF, CLUSTER, CONNECT, DISTRIBUTE, EXCLUDE, OUTPUT, PIVOT, PREWHERE, SAMPLE, SEMI, SETTINGS,
+        SORT, TOP, UNPIVOT,
+    };
+    matches!(
+        keyword,
+        ANTI | ASOF
+            | CLUSTER
+            | CONNECT
+            | DISTRIBUTE
+            | EXCLUDE
+            | OUTPUT
+            | PIVOT
+            | PREWHERE
+            | SAMPLE
+            | SEMI
+            | SETTINGS
+            | SORT
+            | TOP
+            | UNPIVOT
+    )
+}
+
+/// Returns whether a keyword of MySQL can be an alias without AS, although the parser reserves it.
+fn is_free(keyword: Keyword) -> bool {
+    matches!(
+        keyword,
+        Keyword::END | Keyword::FORMAT | Keyword::GLOBAL | Keyword::OPEN | Keyword::START | Keyword::VIEW
+    )
+}
+
 /// Forwards methods to the parser's own dialect.
 macro_rules! as_mysql {
     ($($name:ident),* $(,)?) => {
@@ -130,7 +163,7 @@ impl Dialect for MySql {
     }
 
     fn is_table_factor_alias(&self, explicit: bool, keyword: &Keyword, parser: &mut Parser) -> bool {
-        self.0.is_table_factor_alias(explicit, keyword, parser)
+        is_free(*keyword) || self.0.is_table_factor_alias(explicit, keyword, parser)
     }
 
     fn parse_infix(
@@ -153,7 +186,7 @@ impl Dialect for MySql {
 
     fn is_column_alias(&self, keyword: &Keyword, parser: &mut Parser) -> bool {
         !matches!(keyword, Keyword::FOR | Keyword::LOCK | Keyword::ON | Keyword::WINDOW)
-            && self.0.is_column_alias(keyword, parser)
+            && (is_free(*keyword) || self.0.is_column_alias(keyword, parser))
     }
 
     as_mysql!(

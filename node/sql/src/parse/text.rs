@@ -4,7 +4,7 @@
 //! keeps chains of operators shallow. This module measures the chains that are left before parsing.
 
 use crate::parse::blocks::statement_length;
-use crate::parse::dialect::MySql;
+use crate::parse::dialect::{MySql, is_foreign};
 use crate::parse::escapes::without_c_escapes;
 use crate::parse::long_literals;
 use crate::parse::rules::ExpressionRules;
@@ -119,6 +119,7 @@ fn tokenized(sql: &str, modes: Modes) -> Result<(Vec<TokenWithSpan>, Source), Er
             Token::Word(word) if modes.real_as_float && word.keyword == Keyword::REAL => {
                 *token = Token::make_keyword("FLOAT")
             }
+            Token::Word(word) if is_foreign(word.keyword) => word.keyword = Keyword::NoKeyword,
             _ => {}
         }
     }

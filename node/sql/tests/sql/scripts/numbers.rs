@@ -204,3 +204,16 @@ fn each_price_is_found_through_its_index() {
         }
     }
 }
+
+#[test]
+fn a_long_decimal_is_found_among_short_texts_through_its_index() {
+    let mut node = Node::new(1000);
+    rows(&mut node, "CREATE TABLE prices (id INT PRIMARY KEY, price DECIMAL(20,6), name TEXT, KEY (price))");
+    let values: Vec<_> = (0..200).map(|n| format!("({n}, {n}.5, '')")).collect();
+    rows(&mut node, &format!("INSERT INTO prices VALUES {}", values.join(", ")));
+
+    for condition in ["IN ('1.50', '19.5')", "BETWEEN '1' AND '2.99'"] {
+        let plan = node.told("s", &format!("EXPLAIN SELECT * FROM prices WHERE price {condition}"));
+        assert!(plan.contains(" range "), "{plan}");
+    }
+}
