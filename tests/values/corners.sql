@@ -1694,3 +1694,9 @@ CREATE TABLE t (d DECIMAL(5,2), z DECIMAL(5,2))
 INSERT INTO t VALUES (NULL, 0)
 UPDATE t SET z = d + 1 / z
 SELECT z FROM t
+
+-- An aggregate goes before a column with the same alias.
+CREATE TABLE t (s INT, q INT)
+INSERT INTO t VALUES (1, 5), (2, 4), (2, 4)
+SELECT q AS x, SUM(q) AS x FROM t GROUP BY s, q ORDER BY x DESC
+SELECT SUM(q) AS x, q AS x FROM t GROUP BY s, q ORDER BY x DESC

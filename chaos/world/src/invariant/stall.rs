@@ -43,6 +43,12 @@ pub fn queue_ns(plan: &Plan) -> u64 {
     clients * HOLD_MESSAGES * plan.net.delay_us * 1000
 }
 
+/// The time that a write gets on top if each of its rows travels alone. The 300 ms for work cover neither a round trip for
+/// each row, nor the retries of a statement that has become too old on that way.
+pub fn pieces_ns(plan: &Plan) -> u64 {
+    if plan.limits.writeset_piece_bytes == Some(1) { ANSWER_NS_MAX } else { 0 }
+}
+
 /// Minimum waiting time that is logged, in nanoseconds. It must also be the longest so far.
 pub const TOLD_NS_MIN: u64 = 400_000_000;
 

@@ -22,6 +22,10 @@ fn pull_row(info: &TableInfo, rest: &mut &str, values: &mut Vec<Value>) -> Optio
         if matches!(datum, Datum::Bytes(_)) && !matches!(column.kind, ColumnType::Bytes { .. }) {
             return None;
         }
+        // A statement has its own rules for a number as a date.
+        if plait_store::is_moment(column.kind) && !matches!(datum, Datum::Text(_) | Datum::Null) {
+            return None;
+        }
         values.push(assign(column, datum, MODE, 1, &mut |_, _| ()).ok()?);
     }
     *rest = rest.strip_prefix(')')?;

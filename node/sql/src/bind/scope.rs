@@ -86,6 +86,16 @@ pub struct Scope {
     pub inserted: Option<Offer>,
 }
 
+impl Scope {
+    fn is_aggregate(&self, id: ColumnId) -> bool {
+        self.aggregates.iter().any(|(column, _)| *column == id)
+    }
+
+    fn is_window(&self, id: ColumnId) -> bool {
+        self.windows.iter().any(|window| window.calls.iter().any(|call| call.column == id))
+    }
+}
+
 impl Offer {
     pub fn heads(&self) -> &[ColumnHead] {
         match &self.values {
@@ -328,7 +338,9 @@ impl Binder<'_, '_> {
         let scope = &self.scopes[level];
         let mut found = scope.aliases.iter().enumerate().filter(|(_, alias)| same_name(&alias.name, name));
         let Some((at, first)) = found.next() else { return Ok(None) };
-        let plain = |alias: &Alias| alias.expr.as_column().is_some();
+        let plain = |alias: &Alias| {
+            alias.expr.as_column().is_some_and(|id| !scope.is_aggregate(id) && !scope.is_window(id))
+        };
         // As in MySQL, an expression with an alias goes before a column of that name.
         if let Some((at, _)) = found.clone().find(|(_, other)| plain(first) && !plain(other)) {
             return self.item(level, at).map(Some);
@@ -347,9 +359,7 @@ impl Binder<'_, '_> {
         self.grow(super::size_of(&expr))?;
         self.nested(depth_of(&expr), |_| Ok(()))?;
         let scope = &mut self.scopes[level];
-        let is_window =
-            |id| scope.windows.iter().any(|window| window.calls.iter().any(|call| call.column == id));
-        let windowed = expr.any(&mut |part| part.as_column().is_some_and(is_window));
+        let windowed = expr.any(&mut |part| part.as_column().is_some_and(|id| scope.is_window(id)));
         if windowed && scope.visible != Aliases::Ordering {
             let name = &scope.aliases[at].name;
             let message = format!(
@@ -357,10 +367,9 @@ impl Binder<'_, '_> {
             );
             return refuse(3594, "HY000", message);
         }
-        let is_aggregate = |id| scope.aggregates.iter().any(|(column, _)| *column == id);
         if !grouping
             && !scope.may_aggregate
-            && expr.any(&mut |part| part.as_column().is_some_and(is_aggregate))
+            && expr.any(&mut |part| part.as_column().is_some_and(|id| scope.is_aggregate(id)))
         {
             return refuse(1111, "HY000", "Invalid use of group function");
         }

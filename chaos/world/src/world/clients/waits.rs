@@ -71,6 +71,8 @@ impl World {
         // Any statement that starves locks its tables.
         let is_sql = running.form != Form::Request;
         let asked_ns = if is_sql { asked_ns.max(self.judge.stalls.stranded_lock_ns) } else { asked_ns };
+        let asked_ns =
+            if is_sql && running.writes { asked_ns + stall::pieces_ns(&self.plan) } else { asked_ns };
 
         let whole = Slot::ALL.map(|slot| self.hosts[slot.at()].caught_up);
         let longest_ns = self.judge.stalls.longest_ns;
