@@ -48,7 +48,10 @@ jobs:
       image: rust:1.100-bookworm
       options: --privileged --init
     steps:
+      # The nightly tier builds the last release from the history.
       - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: rustup component add clippy rustfmt
       - run: apt-get update -q && apt-get install -qy bzip2 fuse3 systemd

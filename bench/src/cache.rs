@@ -10,15 +10,15 @@ mod long;
 use crate::files::Scratch;
 use crate::median;
 use crate::sql::settle;
-use plait_client::account;
-use plait_client::cli::Ctx;
-use plait_client::cluster::{Cluster, Login};
-use plait_client::fail::{Fail, Res};
-use plait_client::ports::local;
-use plait_client::process::Process;
-use plait_client::resp::{Answer, Connection};
-use plait_client::say;
-use plait_client::supervise::talk;
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::account;
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Fail, Res};
+use plait_control::ports::local;
+use plait_control::process::Process;
+use plait_control::supervise::talk;
+use plait_library::resp::{Answer, Connection};
 use plait_proto::doors;
 use serde_json::json;
 use std::path::Path;
@@ -63,7 +63,7 @@ pub struct Args {
     #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1,16")]
     pipelines: Vec<u32>,
     /// How long a run takes, about
-    #[arg(long = "for", value_name = "SPAN", value_parser = plait_client::faults::span, default_value = "1s")]
+    #[arg(long = "for", value_name = "SPAN", value_parser = plait_control::faults::span, default_value = "1s")]
     span: Duration,
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]
     rounds: u32,
@@ -157,7 +157,7 @@ pub async fn run(ctx: &Ctx, args: &Args) -> Res<ExitCode> {
         }
     };
     let database = sides[1].db.parse().expect("it is a database's number");
-    let measured = plait_client::modes::with_async(&ctx.control(), database, "", measure).await;
+    let measured = plait_control::ops::modes::with_async(&ctx.control(), database, "", measure).await;
     let cleared = sides.iter().try_for_each(|side| side.ask(&["FLUSHDB"]).map(drop));
     measured.and(cleared).map(|()| ExitCode::SUCCESS)
 }
@@ -333,7 +333,7 @@ impl Side {
 
 fn missing(why: std::io::Error) -> Fail {
     Fail::unfit("can't run the programs of Redis", why.to_string())
-        .next(plait_client::distribution::advice_for_all(&["redis-server", "redis-tools"]))
+        .next(plait_control::distribution::advice_for_all(&["redis-server", "redis-tools"]))
 }
 
 /// Starts a Redis primary and two replicas. Dropping the returned `Child` handles stops the servers.

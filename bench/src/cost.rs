@@ -1,11 +1,11 @@
 //! Reads the nodes' counters before and after a measurement, and measures one sync on their disk.
 
 use super::median;
-use plait_client::cli::Ctx;
-use plait_client::fail::{Fail, Res};
-use plait_client::http;
-use plait_client::ports::{Block, local};
-use plait_client::slot::Slot;
+use plait_cli::cli::Ctx;
+use plait_control::fail::{Fail, Res};
+use plait_control::http;
+use plait_control::ports::{Block, local};
+use plait_control::slot::Slot;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

@@ -6,18 +6,18 @@
 
 use super::{TABLE, clients, make_table, median};
 use crate::calibrate::{self, Calibrator};
-use plait_client::Script;
-use plait_client::cli::Ctx;
-use plait_client::cluster::Cluster;
-use plait_client::fail::{Code, Fail, Res};
-use plait_client::say;
-use plait_client::slot::Slot;
-use plait_client::supervise::talk;
-use plait_client::verb::status;
-use plait_client::verb::up::ready;
-use plait_client::{Client, Policy};
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::cluster::Cluster;
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::ops::fault::{self, Fault, Target};
 use plait_control::ops::mend::Mend;
+use plait_control::ops::ready;
+use plait_control::ops::status;
+use plait_control::slot::Slot;
+use plait_control::supervise::talk;
+use plait_library::Script;
+use plait_library::{Client, Policy};
 use plait_load::{End, Outcome};
 use plait_trial::{Ledger, Tally};
 use serde_json::{Value, json};
@@ -151,7 +151,7 @@ async fn one(
 
     mend.now(&control).await?;
     for slot in Slot::ALL {
-        ready::node(ctx, cluster.block(), slot, Instant::now() + BACK_MAX, |_| {}).await?;
+        ready::node(&ctx.control(), cluster.block(), slot, Instant::now() + BACK_MAX, |_| {}).await?;
     }
     if before.iter().any(|tally| tally.yes == 0) {
         let fail = Fail::new(

@@ -6,10 +6,10 @@ mod memory;
 
 use crate::calibrate::{self, Calibrator};
 use crate::median;
-use plait_client::account;
-use plait_client::cli::Ctx;
-use plait_client::fail::{Fail, Res};
-use plait_client::say;
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::account;
+use plait_control::fail::{Fail, Res};
 use serde_json::json;
 use std::fs::{self, File};
 use std::io::{self, Write};

@@ -10,13 +10,13 @@ use crate::median;
 use crate::sql::settle;
 use crate::sysbench::Sysbench;
 use chain::Chain;
-use plait_client::cli::Ctx;
-use plait_client::cluster::{Cluster, Login};
-use plait_client::fail::{Fail, Res};
-use plait_client::ports::Block;
-use plait_client::say;
-use plait_client::supervise::talk;
-use plait_client::verb::status;
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::status;
+use plait_control::ports::Block;
+use plait_control::supervise::talk;
 use serde_json::json;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -26,7 +26,7 @@ const WORKLOAD: &str = "oltp_insert";
 #[derive(Debug, clap::Args)]
 pub struct Args {
     /// How long a run takes, in whole seconds
-    #[arg(long = "for", value_name = "SPAN", value_parser = plait_client::faults::span, default_value = "5s")]
+    #[arg(long = "for", value_name = "SPAN", value_parser = plait_control::faults::span, default_value = "5s")]
     span: Duration,
     /// Number of rounds; the median is shown
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=20))]

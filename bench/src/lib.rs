@@ -2,6 +2,7 @@
 //!
 //! It measures a cluster that `plait up` has started. `plait bench` starts this program.
 
+mod args;
 mod cache;
 mod calibrate;
 mod cost;
@@ -14,11 +15,12 @@ mod sql;
 mod sysbench;
 mod txn;
 
+use args::{BenchVerb, Over, PeerKind, SqlBenchArgs};
 use clap::{Parser, Subcommand};
-use plait_client::Client;
-use plait_client::cli::{self, BenchVerb, Ctx, Global, Over, PeerKind, SqlBenchArgs};
-use plait_client::cluster::{Cluster, Login};
-use plait_client::fail::{Fail, Res};
+use plait_cli::cli::{self, Ctx, Global};
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Fail, Res};
+use plait_library::Client;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -59,7 +61,7 @@ pub fn main() -> ExitCode {
     };
     let say = cli.global.say();
     let run = |ctx: Ctx| cli::block_on(async move { run(&ctx, &cli.verb).await });
-    plait_client::say::exit_code(cli::finish(say, cli.global.ctx().and_then(run)))
+    plait_cli::say::exit_code(cli::finish(say, cli.global.ctx().and_then(run)))
 }
 
 async fn run(ctx: &Ctx, verb: &Verb) -> Res<ExitCode> {

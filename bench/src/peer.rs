@@ -3,10 +3,10 @@
 //! The script is compiled into this program. Galera has its own directory. It is stopped and removed at the end, also
 //! after Ctrl-C, unless `--keep-peer` was given.
 
-use plait_client::cli::Ctx;
-use plait_client::fail::{Code, Fail, Res};
-use plait_client::home;
-use plait_client::process::Process;
+use plait_cli::cli::Ctx;
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::home;
+use plait_control::process::Process;
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use tokio::process::Command;
@@ -98,5 +98,5 @@ fn last_words(output: &Output) -> String {
 
 /// Tells the user how to install the peer on this machine.
 pub(crate) fn advice() -> String {
-    plait_client::distribution::advice_for_all(&["mariadb-server", "galera-4", "rsync", "lsof"])
+    plait_control::distribution::advice_for_all(&["mariadb-server", "galera-4", "rsync", "lsof"])
 }

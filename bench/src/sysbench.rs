@@ -3,8 +3,8 @@
 //! sysbench prints only one percentile, so the others are computed from its histogram. The value of a bucket is its
 //! upper end, as in sysbench itself.
 
-use plait_client::fail::{Code, Fail, Res};
-use plait_client::home::{self, Place};
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::home::{self, Place};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
@@ -62,7 +62,7 @@ impl Sysbench {
         let there = Command::new("sysbench").arg("--version").stdout(Stdio::null()).status().await;
         if !there.is_ok_and(|status| status.success()) {
             return Err(Fail::unfit("this benchmark needs sysbench", "it is not installed, or can't be run")
-                .next(plait_client::distribution::advice("sysbench"))
+                .next(plait_control::distribution::advice("sysbench"))
                 .next("measure without it: plait-bench txn"));
         }
         home::make_dir(&place.run())?;

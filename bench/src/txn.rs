@@ -4,13 +4,13 @@ use super::cost::{counts, sync_p50};
 use super::{TABLE, clients, make_table};
 use crate::calibrate::{self, Calibrator};
 use hdrhistogram::Histogram;
-use plait_client::Script;
-use plait_client::cli::Ctx;
-use plait_client::cluster::Cluster;
-use plait_client::fail::{Fail, Res};
-use plait_client::process::Process;
-use plait_client::say;
-use plait_client::supervise::talk;
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::cluster::Cluster;
+use plait_control::fail::{Fail, Res};
+use plait_control::process::Process;
+use plait_control::supervise::talk;
+use plait_library::Script;
 use serde_json::json;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ const ROWS: i64 = 1000;
 /// Writes the rows of client `n` until `over` is set. Returns the latencies, in µs, of the writes made while
 /// `counting` was set.
 async fn write(
-    client: &plait_client::Client,
+    client: &plait_library::Client,
     n: u32,
     counting: &AtomicBool,
     over: &AtomicBool,

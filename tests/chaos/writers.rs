@@ -1,7 +1,7 @@
 //! One client for each service. Each writes numbered items, and notes which were confirmed and which were refused.
 
 use super::WAIT_MAX;
-use plait_client::resp::{Answer, Connection};
+use plait_library::resp::{Answer, Connection};
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
 use plait_tests::wait;
@@ -180,7 +180,7 @@ fn rows(cluster: &Cluster, node: u8) -> BTreeSet<u64> {
 /// The keys of a node's own copy of the cache.
 fn keys(cluster: &Cluster, node: u8) -> BTreeSet<u64> {
     let answer = open_cache(cluster.base + 60 + u16::from(node)).unwrap().ask(&["KEYS", "*"]).unwrap();
-    let keys = plait_client::resp::json(&answer);
+    let keys = plait_library::resp::json(&answer);
     keys.as_array().unwrap().iter().map(|key| key.as_str().unwrap().parse().unwrap()).collect()
 }
 

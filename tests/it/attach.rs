@@ -1,7 +1,7 @@
 //! `plait attach` and the tunnel, with three nodes that run from the files of `plait hosts` on three loopback addresses.
 
-use plait_client::home::Place;
-use plait_client::supervise::talk::{self, Ask};
+use plait_control::home::Place;
+use plait_control::supervise::talk::{self, Ask};
 use plait_proto::tunnel::Dialer;
 use plait_tests::cluster::{Cluster, Process, binary, run};
 use plait_tests::ports::Ports;
@@ -409,7 +409,7 @@ fn one_machine_fills_two_new_ones() {
 fn outages(events: &str) -> Vec<String> {
     let desk = Cluster::new("outages");
     let place = Place::new(desk.home.clone(), "t").expect("a name");
-    plait_client::cluster::Cluster::new(desk.base).and_then(|mut it| it.save(&place)).expect("a cluster");
+    plait_control::cluster::Cluster::new(desk.base).and_then(|mut it| it.save(&place)).expect("a cluster");
     let line = |event: &str| {
         let words: Vec<&str> = event.split(' ').collect();
         let (us, facts) = (

@@ -4,7 +4,7 @@ mod crowd;
 mod handover;
 mod undisturbed;
 
-use plait_client::resp::{Answer, Connection};
+use plait_library::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::{need, wait};
 use std::net::SocketAddr;
@@ -298,7 +298,7 @@ fn no_database_loses_a_write_in_a_partition() {
     let cluster = Cluster::up("cache-defaults");
     writable(&cluster);
     let modes = ask(front(&cluster), &["CONFIG", "GET", "repl-ack"]).expect("it answers");
-    assert_eq!(plait_client::resp::json(&modes)[1], "quorum");
+    assert_eq!(plait_library::resp::json(&modes)[1], "quorum");
 
     let confirmed = write_while(&cluster, "1", |done| {
         progress(done, 100);
@@ -362,11 +362,11 @@ async fn programs_reach_the_primary_over_grpc() {
     let cluster = Cluster::up("cache-grpc");
     let nodes = [1, 2, 3].map(|node| at(cluster.grpc_port(node)));
     for first in 0..3 {
-        let client = plait_client::Client::new(&nodes, "plait", "plait").preferring(first);
+        let client = plait_library::Client::new(&nodes, "plait", "plait").preferring(first);
         let answers = client.cache(&[&[b"INCR", b"n"], &[b"MGET", b"none"]]).await;
         assert_eq!(answers, Ok(vec![Answer::Integer(first as i64 + 1), Answer::List(vec![Answer::Nil])]));
     }
-    assert!(plait_client::Client::new(&nodes, "plait", "wrong").cache(&[&[b"PING"]]).await.is_err());
+    assert!(plait_library::Client::new(&nodes, "plait", "wrong").cache(&[&[b"PING"]]).await.is_err());
     cluster.down();
 }
 

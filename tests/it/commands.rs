@@ -21,17 +21,11 @@ place of a node. `follower` is the first of the two other nodes, and `followers`
 ";
 
 /// The commands that a help text lists under any heading, each with its line.
-pub fn listed(help: &str) -> impl Iterator<Item = (&str, &str)> {
+fn listed(help: &str) -> impl Iterator<Item = (&str, &str)> {
     let lists = help.split("\n\n").filter(|part| part.lines().next().is_some_and(|head| head.ends_with(':')));
     let lines = lists.flat_map(str::lines).filter_map(|line| line.strip_prefix("  "));
     let lines = lines.filter(|line| line.starts_with(|c: char| c.is_ascii_lowercase()));
     lines.filter_map(|line| Some((line.split(' ').next()?, line)))
-}
-
-/// The other names that a line of help gives to its command or option.
-pub fn aliases(line: &str) -> impl Iterator<Item = &str> {
-    let rest = line.split_once("[alias: ").or_else(|| line.split_once("[aliases: "));
-    rest.and_then(|(_, rest)| rest.split(']').next()).into_iter().flat_map(|names| names.split(", "))
 }
 
 fn words_of(line: &str) -> Vec<&str> {

@@ -3,7 +3,7 @@
 use crate::cache::connect;
 use crate::outcomes::grpc::block_on;
 use crate::readings::list;
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told, response};
 use plait_tests::wait;

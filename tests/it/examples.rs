@@ -5,21 +5,19 @@ mod chaos;
 #[path = "../examples/rust/tests/checkout.rs"]
 mod checkout;
 
-use plait_client::{Failure, Fault, Node, TestCluster};
 use plait_tests::cluster::{Cluster, binary, generous, run};
 use plait_tests::tree::root;
+use real_library::{Failure, Fault, Node, TestCluster};
 use serde_json::Value;
 use std::time::Duration;
 
 /// The library as the examples see it. Their cluster runs the program under test, and suits a busy machine.
 pub(crate) mod library {
-    pub(crate) use plait_client::{Failure, Fault, Node};
-
     pub(crate) struct TestCluster;
 
     impl TestCluster {
-        pub(crate) fn start() -> std::io::Result<plait_client::TestCluster> {
-            plait_client::TestCluster::start_with(super::binary("plait"), &["--timing-scale", "4"])
+        pub(crate) fn start() -> std::io::Result<real_library::TestCluster> {
+            real_library::TestCluster::start_with(super::binary("plait"), &["--timing-scale", "4"])
         }
     }
 }

@@ -139,7 +139,7 @@ fn a_drill_says_what_an_application_notices() {
         assert!(row["wait_s"].as_f64() > Some(0.0), "{row}");
     }
     // A silent node holds all writes until its lease has expired.
-    for done in ["cut off from the others", "frozen"] {
+    for done in ["cut off from the others", "paused"] {
         let row = rows.iter().find(|row| row["done"] == done).expect("each fault has a row");
         assert!(row["wait_s"].as_f64() > Some(0.1), "{row}");
     }
@@ -147,7 +147,7 @@ fn a_drill_says_what_an_application_notices() {
         rows[0]["connections_lost"].as_u64() >= Some(1),
         "a killed node takes its connections along: {ran}"
     );
-    assert_eq!(drill["sound"], true, "{ran}");
+    assert_eq!(drill["verdict"], "valid", "{ran}");
     cluster.whole();
     cluster.down();
 }

@@ -41,7 +41,7 @@ fn a_known_fault_is_named_at_once_and_one_command_undoes_all() {
     assert_eq!(refused.err.to_lowercase().matches("may have missed writes").count(), 1, "{refused}");
 
     for command in ["up", "restart n3"] {
-        let failed = cluster.shell(&format!("plait {command}")).refused(4);
+        let failed = cluster.shell(&format!("plait {command}")).refused(6);
         assert!(
             failed.err.contains("n3 can't become ready") && failed.err.contains("plait heal"),
             "{failed}"

@@ -40,7 +40,6 @@ mod mounts;
 mod operations;
 mod other_users;
 mod outcomes;
-mod paths;
 mod portable;
 mod posix;
 mod promises;
@@ -72,9 +71,11 @@ mod turns;
 mod units;
 mod upgrade;
 mod upgrade_home;
+mod upgrade_rolling;
 mod wire;
 mod zones;
 
-// The examples for Rust import these from `plait_library`.
+// The tests get the real library under this name, but with the examples' `TestCluster`.
 extern crate self as plait_library;
-use examples::library::{Failure, Fault, Node, TestCluster};
+use examples::library::TestCluster;
+use real_library::*;

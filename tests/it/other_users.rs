@@ -2,8 +2,8 @@
 
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, OptsBuilder};
-use plait_client::resp::{Answer, Connection};
-use plait_client::{Client, Policy};
+use plait_library::resp::{Answer, Connection};
+use plait_library::{Client, Policy};
 use plait_tests::cluster::Cluster;
 use plait_tests::need;
 use plait_tests::ports::Ports;

@@ -112,13 +112,13 @@ fn wait_for_rest_of_n2(cluster: &Cluster) {
         let log = cluster.plait(&["debug", "log", node]).ok().out;
         log.lines().rfind(|line| line.contains("record")).unwrap_or_default().to_owned()
     };
-    let place = plait_client::home::Place::new(cluster.home.clone(), "t").unwrap();
+    let place = plait_control::home::Place::new(cluster.home.clone(), "t").unwrap();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
 
     cluster.shell("plait wait --for equal").ok();
     wait::until("the logs rest", WAIT_MAX, || {
         let last = ["n1", "n2", "n3"].map(last_record);
-        let [_, n2, _] = runtime.block_on(plait_client::account::all(&place, WAIT_MAX));
+        let [_, n2, _] = runtime.block_on(plait_control::account::all(&place, WAIT_MAX));
         let heard = json!(n2.status())["reach"]["witnessed"].take();
 
         let known = format!("n1.1 start 1 record {}, n3.1 start 1 record {}", heard[0][1], heard[1][1]);

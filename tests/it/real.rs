@@ -3,11 +3,11 @@
 mod dead_ends;
 mod operator;
 
-use plait_client::home::Place;
-use plait_client::process::Process as Known;
-use plait_client::process::tree::Table;
-use plait_client::real::transfer;
-use plait_client::slot::Slot;
+use plait_control::home::Place;
+use plait_control::process::Process as Known;
+use plait_control::process::tree::Table;
+use plait_control::real::transfer;
+use plait_control::slot::Slot;
 use plait_tests::cluster::{Cluster, Process, Ran, run};
 use plait_tests::{need, wait};
 use serde_json::Value;

@@ -44,10 +44,10 @@ fn local_files_are_loaded(cluster: &Cluster) {
     let node = [([127, 0, 0, 1], cluster.base + 51).into()];
     let refused =
         tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-            let mut session = plait_client::Client::new(&node, "plait", "plait").session().await.unwrap();
+            let mut session = plait_library::Client::new(&node, "plait", "plait").session().await.unwrap();
             session.sql("LOAD DATA LOCAL INFILE 'a.csv' INTO TABLE csv").await
         });
-    assert!(matches!(refused, Err(plait_client::Error::Refused { code: 3948, .. })), "{refused:?}");
+    assert!(matches!(refused, Err(plait_library::Error::Refused { code: 3948, .. })), "{refused:?}");
 }
 
 fn warnings_names_and_advice_are_right(cluster: &Cluster) {

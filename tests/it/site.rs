@@ -109,7 +109,7 @@ impl Site {
     /// Runs a drill with orders, whose verdict must be valid.
     fn drill(&self, options: &[&str]) -> Value {
         let drill = self.plait(&[&["site", "drill", "--json"], options].concat()).ok().json();
-        assert!(drill["valid"] == true && drill["confirmed_orders"].as_u64() > Some(0), "{drill}");
+        assert!(drill["verdict"] == "valid" && drill["confirmed_orders"].as_u64() > Some(0), "{drill}");
         drill
     }
 

@@ -3,7 +3,7 @@
 //! All three nodes share one small disk. That is a tmpfs where this user may mount one, and otherwise `host.disk_bytes_max`.
 
 use crate::disks::SmallDisk;
-use plait_client::resp::{Answer, Connection, encode};
+use plait_library::resp::{Answer, Connection, encode};
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
 use plait_tests::{need, wait};

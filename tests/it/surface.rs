@@ -1,12 +1,10 @@
-//! Checks that everything which a release offered is still there.
+//! Checks that the programs have each name that the docs promise, and that `commands.rs` does not guard.
 //!
-//! `tests/fixtures/releases/COMMIT.surface` lists a release's commands, options, settings, environment variables,
-//! JSON fields, HTTP routes, metrics, SQL variables, gRPC methods and fields, the items of its client library, and its image's defaults.
-//! These tests make the same list from the current programs, each a part of it. A part may be longer, but must lack no line.
+//! `surface/documented.txt` lists the JSON fields, settings, HTTP routes, metrics, SQL variables and defaults of the image that the
+//! docs name. These tests make such a list from the programs, each a part of it. A part may be longer, but must lack no line.
 
 mod stories;
 
-use crate::commands::{aliases, listed};
 use plait_tests::cluster::{Cluster, binary, generous, run};
 use plait_tests::need;
 use plait_tests::ports::Ports;
@@ -15,7 +13,7 @@ use plait_tests::tree::root;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 use stories::Story;
@@ -23,38 +21,11 @@ use stories::Story;
 type Surface = BTreeSet<String>;
 
 const LIMIT: Duration = Duration::from_secs(300);
-const RELEASES: [&str; 8] =
-    ["1ae9333", "f661f95", "5a30c59", "33cc512", "9c9d5b9", "c83cee4", "cf5ece9", "572db7e"];
-
-/// Beginnings of the lines that are gone on purpose. docs/guides/upgrading.md says what replaces them.
-const GONE: [&str; 6] = [
-    // Access without a login.
-    "library client pub fn new(nodes: &[SocketAddr]) ",
-    "library admin pub async fn connect(address: SocketAddr,",
-    // The two releases give this field different types. With `--since 0` it has the older one.
-    "json events: .events[].event.",
-    // In every release, only a program that was built in a Git checkout has this field.
-    "json simulator chaos shrink: .plan.commit",
-    // Transactions are no longer replayed.
-    "setting sql.replay",
-    "metric plait_local_replays_total ",
-];
+const DOCUMENTED: &str = include_str!("surface/documented.txt");
 
 /// Beginnings of the lines that no story makes: those that need no cluster, and those of the nodes' ports.
-const WITHOUT_CLUSTER: [&str; 12] = [
-    "command ",
-    "variable ",
-    "value ",
-    "setting ",
-    "profile ",
-    "workload ",
-    "fault ",
-    "grpc ",
-    "library ",
-    "console ",
-    "image ",
-    "json plait-node config: ",
-];
+const WITHOUT_CLUSTER: [&str; 6] =
+    ["setting ", "profile ", "workload ", "fault ", "image ", "json plait-node config: "];
 const OF_PORTS: [&str; 3] = ["route ", "metric ", "sql "];
 /// Beginnings of the lines that tests give to [`check_document`].
 const OF_OTHER_TESTS: [&str; 10] = [
@@ -85,41 +56,6 @@ const VARYING: [&str; 11] = [
     "jobs wait: .steps",
     ".seeds_with_mark",
 ];
-
-/// Adds the subcommands, options and values in the help of a command. `above` holds the options of its parents.
-fn commands(words: &[&str], above: &Surface, surface: &mut Surface) {
-    let help =
-        run(Command::new(binary(words[0])).args(&words[1..]).arg("--help").env("PLAIT_HOME", "/"), LIMIT)
-            .ok()
-            .out;
-    let (command, mut options) = (words.join(" "), above.clone());
-    for line in help.lines().map(str::trim) {
-        let names =
-            line.split([' ', ',']).filter(|word| !word.is_empty()).take_while(|word| word.starts_with('-'));
-        let names = names.chain(aliases(line).filter(|name| name.starts_with('-')));
-        for name in names.filter(|name| name.len() > 1 && options.insert((*name).to_owned())) {
-            surface.insert(format!("command {command} {name}"));
-        }
-        let after = |start: &str, end: char| Some(line.split_once(start)?.1.split_once(end)?.0);
-        let possible = after("[possible values: ", ']').into_iter().flat_map(|values| values.split(", "));
-        let values = possible
-            .chain(after("- ", ':').into_iter().chain(aliases(line)).filter(|_| line.starts_with("- ")));
-        surface.extend(values.map(|value| format!("value {} {value}", words[0])));
-    }
-    surface.extend(variables(&help));
-    for name in listed(&help).flat_map(|(name, line)| aliases(line).chain([name])) {
-        surface.insert(format!("command {command} {name}"));
-        if !["help", "chaos"].contains(&name) {
-            commands(&[words, &[name]].concat(), &options, surface);
-        }
-    }
-}
-
-/// The lines for the environment variables that a text names.
-fn variables(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-    words.filter(|word| word.starts_with("PLAIT_")).map(|name| format!("variable {name}"))
-}
 
 /// Adds what a Compose file relies on: the image's user, directories and ports, and the defaults of its command.
 fn image(source: &Path, surface: &mut Surface) {
@@ -209,9 +145,6 @@ fn document(mut plait: Command, command: &str) -> Value {
 
     // A verdict other than "valid" has the same fields, so the exit code does not matter.
     let ran = run(&mut plait, LIMIT);
-    if release_to_record().is_some() && !ran.out.starts_with('{') {
-        return Value::Null;
-    }
     let document = ran.json();
     assert_eq!(document["schema"] == "plait.error/1", command == "kill n7", "plait {command}: {ran}");
     document
@@ -245,7 +178,7 @@ fn check_story(story: &Story) {
             fields(&event["facts"], LEASE_FACTS, &mut surface);
         }
     }
-    check(story.name, &prefixes(story), &surface);
+    check(&prefixes(story), &surface);
 }
 
 fn prefixes(story: &Story) -> Vec<String> {
@@ -263,132 +196,44 @@ fn prefixes(story: &Story) -> Vec<String> {
 pub fn check_document(name: &str, document: &Value) {
     let (prefix, mut surface) = (format!("json {name}: "), Surface::new());
     fields(document, &prefix, &mut surface);
-    check(name, &[prefix], &surface);
-}
-
-/// The source of the release whose surface is being written, if one is.
-pub fn release_to_record() -> Option<PathBuf> {
-    std::env::var_os("PLAIT_SURFACE_OF").map(PathBuf::from)
-}
-
-fn offered(commit: &str) -> String {
-    let path = root().join(format!("tests/fixtures/releases/{commit}.surface"));
-    std::fs::read_to_string(path).expect("the list is in the tree")
+    check(&[prefix], &surface);
 }
 
 fn begins_with_any(line: &str, prefixes: &[impl AsRef<str>]) -> bool {
     prefixes.iter().any(|prefix| line.starts_with(prefix.as_ref()))
 }
 
-/// Checks that `surface` has each line of each release that begins with one of these prefixes.
+/// Checks that `surface` has each documented line that begins with one of these prefixes.
 #[track_caller]
-fn check(part: &str, prefixes: &[impl AsRef<str>], surface: &Surface) {
-    if let Some(release) = release_to_record() {
-        let own = surface.iter().filter(|line| begins_with_any(line, prefixes));
-        let text: String = own.map(|line| format!("{line}\n")).collect();
-        return std::fs::write(release.join(format!("{part}.surface")), text)
-            .expect("its directory can be written");
-    }
+fn check(prefixes: &[impl AsRef<str>], surface: &Surface) {
+    let due = DOCUMENTED.lines().filter(|line| begins_with_any(line, prefixes));
+    let (kept, gone): (Vec<&str>, Vec<&str>) = due.partition(|line| surface.contains(*line));
 
-    let mut checked = 0;
-    for commit in RELEASES {
-        let offered = offered(commit);
-        let due: Vec<&str> = offered.lines().filter(|line| begins_with_any(line, prefixes)).collect();
-        checked += due.len();
-
-        let is_kept = |line: &&str| surface.contains(*line) || begins_with_any(line, &GONE);
-        let gone: Vec<&str> = due.into_iter().filter(|line| !is_kept(line)).collect();
-        assert!(gone.is_empty(), "{commit} offered:\n  {}", gone.join("\n  "));
-    }
-    assert!(checked > 0, "no release has a line of the part {part}");
-}
-
-/// Adds the methods and fields of the gRPC services for clients, and the public items of the client library.
-fn declared(source: &Path, surface: &mut Surface) {
-    let code = |path: String| {
-        let text = std::fs::read_to_string(source.join(path)).unwrap_or_default();
-        let words =
-            text.lines().flat_map(|line| line.split("//").next().unwrap_or_default().split_whitespace());
-        words.collect::<Vec<_>>().join(" ")
-    };
-    for name in ["admin", "client", "cache", "files"] {
-        let mut inside = Vec::new();
-        for piece in
-            code(format!("proto/proto/plait/{name}/v1/{name}.proto")).split_inclusive(['{', '}', ';'])
-        {
-            match piece.trim().split_at(piece.trim().len().saturating_sub(1)) {
-                (head, "{") => inside.push(head.trim().to_owned()),
-                (item, ";") if !inside.is_empty() => {
-                    surface.insert(format!("grpc {name} {}: {item}", inside[0]));
-                }
-                (_, "}") => drop(inside.pop()),
-                _ => {}
-            }
-        }
-    }
-    // A release has the library in `client` itself.
-    let library = if source.join("client/library").exists() { "client/library" } else { "client" };
-    for module in ["admin", "client", "error", "link", "script"] {
-        for item in code(format!("{library}/src/{module}.rs")).split(" pub ").skip(1) {
-            let ends: &[char] =
-                if item.contains("fn ") && !item.split(' ').next().is_some_and(|w| w.ends_with(':')) {
-                    &['{']
-                } else {
-                    &['{', ',', ';']
-                };
-            let head =
-                item.split(ends).next().unwrap_or_default().trim().replace("( ", "(").replace(", )", ")");
-            surface.insert(format!("library {module} pub {head}"));
-        }
-    }
-    let console =
-        if source.join("client/cluster").exists() { "client/cluster/console" } else { "client/console" };
-    let routes = code(format!("{console}/src/routes.rs"));
-    let paths = routes.split(".route(").skip(1).filter_map(|rest| rest.split('"').nth(1));
-    surface.extend(paths.map(|path| format!("console {path}")));
-
-    let top = code("client/src/lib.rs".to_owned());
-    for item in top.split(';').filter_map(|item| Some(item.split_once("pub ")?.1)) {
-        let names = item.split(|c: char| !c.is_alphanumeric() && c != '_').filter(|word| !word.is_empty());
-        let skipped = if item.starts_with("use ") { 2 } else { 1 };
-        surface.extend(names.skip(skipped).map(|name| format!("library exports {name}")));
-    }
-}
-
-fn all_commands() -> Surface {
-    let mut surface = Surface::new();
-    for program in ["plait", "plait-node", "plait-chaos", "plait-bench"] {
-        commands(&[program], &Surface::new(), &mut surface);
-    }
-    surface
+    assert!(gone.is_empty(), "the docs name:\n  {}", gone.join("\n  "));
+    assert!(!kept.is_empty(), "the list has no line of this part");
 }
 
 #[test]
-fn commands_settings_and_types_are_kept() {
-    let mut surface = all_commands();
+fn settings_and_the_image_are_kept() {
+    let mut surface = Surface::new();
     names(&mut surface);
-    let source = release_to_record().unwrap_or_else(root);
-    declared(&source, &mut surface);
-    image(&source, &mut surface);
-    check("names", &WITHOUT_CLUSTER, &surface);
+    image(&root(), &mut surface);
+    check(&WITHOUT_CLUSTER, &surface);
 }
 
 #[test]
 fn routes_metrics_and_variables_are_kept() {
     let mut surface = Surface::new();
     ports(&Cluster::up("surface"), &mut surface);
-    check("ports", &OF_PORTS, &surface);
+    check(&OF_PORTS, &surface);
 }
 
 #[test]
-fn each_line_of_each_release_is_checked_by_some_test() {
+fn each_documented_line_is_checked_by_some_test() {
     let mut checked: Vec<String> = stories::ALL.iter().flat_map(prefixes).collect();
     checked.extend(WITHOUT_CLUSTER.into_iter().chain(OF_PORTS).chain(OF_OTHER_TESTS).map(str::to_owned));
-    for commit in RELEASES {
-        let offered = offered(commit);
-        let unchecked: Vec<&str> = offered.lines().filter(|line| !begins_with_any(line, &checked)).collect();
-        assert!(offered.lines().count() > 500 && unchecked.is_empty(), "{commit}: {unchecked:#?}");
-    }
+    let unchecked: Vec<&str> = DOCUMENTED.lines().filter(|line| !begins_with_any(line, &checked)).collect();
+    assert_eq!(unchecked, [""; 0]);
 }
 
 #[test]

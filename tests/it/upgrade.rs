@@ -316,7 +316,7 @@ fn a_conversion_waits_for_old_processes_and_for_a_majority() {
     // `sleep` stands for the supervisor of the old release.
     let mut old = Command::new("sleep").arg("600").spawn().expect("sleep starts");
     let pids =
-        serde_json::json!({ "supervisor": plait_client::process::Process::now(old.id()), "nodes": {} });
+        serde_json::json!({ "supervisor": plait_control::process::Process::now(old.id()), "nodes": {} });
     fs::create_dir(dir.join("run"))
         .and_then(|()| fs::write(dir.join("run/pids.json"), pids.to_string()))
         .expect("a file");

@@ -135,10 +135,9 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-wire",
         ],
     ),
-    ("plait-client", &["plait-cli", "plait-control", "plait-library"]),
     ("plait-story", &[]),
     ("plait-report", &["plait-story"]),
-    ("plait", &["plait-bench", "plait-chaos", "plait-client", "plait-dump", "plait-host", "plait-upgrade"]),
+    ("plait", &["plait-bench", "plait-chaos", "plait-cli", "plait-dump", "plait-host", "plait-upgrade"]),
     (
         "plait-dump",
         &[
@@ -155,7 +154,10 @@ const MAY_SEE: &[(&str, &[&str])] = &[
         "plait-upgrade",
         &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-replica", "plait-host"],
     ),
-    ("plait-bench", &["plait-control", "plait-load", "plait-trial", "plait-client", "plait-proto"]),
+    (
+        "plait-bench",
+        &["plait-control", "plait-load", "plait-trial", "plait-cli", "plait-library", "plait-proto"],
+    ),
     (
         "plait-tier-b",
         &[
@@ -233,7 +235,6 @@ const MAY_SEE: &[(&str, &[&str])] = &[
             "plait-replica",
             "plait-host",
             "plait-proto",
-            "plait-client",
             "plait-chaos",
             "plait-generate",
             "plait-report",

@@ -6,12 +6,13 @@
 
 use super::Side;
 use crate::{TABLE, clients, make_table, median};
-use plait_client::cli::Ctx;
-use plait_client::cluster::{Cluster, Login};
-use plait_client::fail::{Code, Fail, Res};
-use plait_client::mysql::Connection;
-use plait_client::ports::local;
-use plait_client::{account, say};
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::account;
+use plait_control::cluster::{Cluster, Login};
+use plait_control::fail::{Code, Fail, Res};
+use plait_control::mysql::Connection;
+use plait_control::ports::local;
 use serde_json::json;
 use std::io;
 use std::sync::Arc;
@@ -224,7 +225,7 @@ async fn measure(side: &Side, case: &Case, args: &Args, sql: &mut Connection) ->
         "VALUE" => large_value(args),
         word => word.to_owned(),
     };
-    let command = plait_client::resp::encode(&case.command.iter().map(word).collect::<Vec<_>>());
+    let command = plait_library::resp::encode(&case.command.iter().map(word).collect::<Vec<_>>());
     let connect = || side.connect(WAIT_MAX).map_err(|why| side.broken(why));
     let (mut first, mut second, is_over) = (connect()?, connect()?, Arc::new(AtomicBool::new(false)));
     let before = idle(side).await;

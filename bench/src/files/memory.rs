@@ -4,11 +4,11 @@
 
 use super::{ASK_MAX, Scratch, random, read_back, timed};
 use crate::median;
-use plait_client::account;
-use plait_client::cli::Ctx;
-use plait_client::fail::{Fail, Res};
-use plait_client::say;
-use plait_client::supervise::talk;
+use plait_cli::cli::Ctx;
+use plait_cli::say;
+use plait_control::account;
+use plait_control::fail::{Fail, Res};
+use plait_control::supervise::talk;
 use serde_json::json;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};

@@ -1,6 +1,5 @@
 //! The command line of `plait`: its commands and options, and the functions that carry them out.
 
-mod bench;
 mod dispatch;
 mod help;
 mod hints;
@@ -11,14 +10,12 @@ mod typed;
 mod up;
 mod usage;
 
-pub use bench::{BenchVerb, Over, PeerKind, SqlBenchArgs};
 pub use load::{LoadArgs, LoadVerb};
 pub use up::UpArgs;
 pub(crate) use up::{INIT_IDS, RealArgs};
 
 use crate::say::{Color, Progress, Say};
 use crate::verb;
-use crate::verb::node_events::Since;
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use plait_control::context::Context;
@@ -133,16 +130,12 @@ pub enum Verb {
         words: Vec<String>,
     },
     /// Make another node the primary of the cache; the real Redis may lose writes
-    #[command(name = "failover")]
-    FailoverTo {
+    Failover {
         service: verb::failover::Service,
         /// The node that is to become the primary, and the leader [default: the one with the longest log]
         #[arg(long, value_name = "NODE")]
         to: Option<Slot>,
     },
-    /// The same without a choice of the node, for programs that build this value.
-    #[command(skip)]
-    Failover { service: verb::failover::Service },
     /// List, read and change the shared files
     Files {
         /// Ask this node, `leader` or `follower`, as `plait files n2 ls` does [default: the first one that serves]
@@ -230,17 +223,13 @@ pub enum Verb {
     #[command(flatten)]
     Disk(verb::fault::DiskVerb),
     /// Undo faults of links, clocks, disks and requests; with --all, also kills and pauses
-    #[command(name = "heal")]
-    HealWith {
+    Heal {
         /// A fault as `status` lists it, as in f1, or a node, which is also started [default: each listed fault]
         id: Option<String>,
         /// Also start and resume all nodes and units, and wait until they serve
         #[arg(long, conflicts_with = "id")]
         all: bool,
     },
-    /// The same without `--all`, for programs that build this value.
-    #[command(skip)]
-    Heal { id: Option<String> },
     /// Cut the power of nodes; writes that were not synced are lost
     #[command(aliases = ["unplug", "crash"])]
     PowerOff {
@@ -282,10 +271,9 @@ pub enum Verb {
     Events {
         /// One node only
         node: Option<Slot>,
-        /// Show only events from the last SPAN, for example 10m. A plain number asks the running nodes for
-        /// their events from that position on
-        #[arg(long, value_name = "SPAN")]
-        since: Option<Since>,
+        /// Show only events from the last SPAN, for example 10m
+        #[arg(long, value_name = "SPAN", value_parser = faults::span)]
+        since: Option<Duration>,
         /// Number of events to show, the newest ones
         #[arg(long, short = 'n', default_value_t = 50)]
         lines: usize,
@@ -330,11 +318,7 @@ pub enum Verb {
     #[command(subcommand)]
     Debug(DebugVerb),
     /// Show what an application notices when its node is killed, stopped, isolated or paused
-    #[command(name = "drill")]
-    DrillWith(verb::drill::DrillArgs),
-    /// The same without a command of one's own, for programs that build this value.
-    #[command(skip)]
-    Drill { what: Vec<verb::drill::Deed> },
+    Drill(verb::drill::DrillArgs),
     #[command(flatten)]
     OwnTests(verb::own_tests::OwnTestsVerb),
     /// Run one trial on Plait's services and on the real ones, and show both

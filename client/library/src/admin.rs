@@ -89,20 +89,14 @@ impl Admin {
     }
 
     /// What the node's SQL clients have done that would hurt on Galera, as one JSON object. With `reset`, the node first
-    /// forgets their statements. `None`: the node is of a release that notes no risks.
-    pub async fn risks(&self, reset: bool) -> Result<Option<String>, String> {
+    /// forgets their statements.
+    pub async fn risks(&self, reset: bool) -> Result<String, String> {
         let (mut client, request) = (self.client.clone(), wire::StatusRequest {});
-        let asked = async {
-            let reply = match reset {
-                true => client.reset_sightings(request).await,
-                false => client.collected_risks(request).await,
-            };
-            match reply {
-                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(None)),
-                reply => Ok(reply?.map(|reply| Some(reply.json))),
-            }
+        let reply = match reset {
+            true => self.call(client.reset_sightings(request)).await,
+            false => self.call(client.collected_risks(request)).await,
         };
-        self.call(asked).await
+        Ok(reply?.json)
     }
 
     pub async fn set_link(&self, to_slot: u8, rule: LinkRule) -> Result<(), String> {
@@ -116,15 +110,9 @@ impl Admin {
         self.call(self.client.clone().set_clock(wire::ClockShift { wall_ms })).await.map(drop)
     }
 
-    /// Makes the node's disk answer as a full or a slow one. Returns false if the node's release has no such faults.
-    pub async fn set_disk(&self, DiskRule { full, sync_ms }: DiskRule) -> Result<bool, String> {
-        let call = async {
-            match self.client.clone().set_disk(wire::DiskRule { full, sync_ms }).await {
-                Err(status) if status.code() == tonic::Code::Unimplemented => Ok(tonic::Response::new(false)),
-                other => other.map(|done| done.map(|_| true)),
-            }
-        };
-        self.call(call).await
+    /// Makes the node's disk answer as a full or a slow one.
+    pub async fn set_disk(&self, DiskRule { full, sync_ms }: DiskRule) -> Result<(), String> {
+        self.call(self.client.clone().set_disk(wire::DiskRule { full, sync_ms })).await.map(drop)
     }
 
     /// Reports that another node's process, identified by `boot_epoch`, has ended. Only the parent of that

@@ -34,8 +34,7 @@ pub struct Shell {
 }
 
 impl Shell {
-    /// Takes over a new session. If its node refuses that, because it is cut off or of an older release, the session keeps
-    /// the settings that it has.
+    /// Takes over a new session. If its node refuses that, because it is cut off, the session keeps the settings that it has.
     pub async fn open(session: Session) -> Result<Shell, Error> {
         let mut shell =
             Shell { session, in_transaction: false, is_latin1: false, no_backslash_escapes: false };

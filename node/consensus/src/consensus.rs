@@ -164,8 +164,6 @@ impl Consensus {
         /// Limits [`log_closed_bytes`](Self::log_closed_bytes), as far as entries are kept for other members and files for
         /// reuse. The caller must keep the rest within that limit.
         fn limit_log_on_disk(&mut self, bytes_max: u64);
-        /// Changes the number of this node's proposals that may wait for a verdict.
-        fn limit_proposals(&mut self, max: usize);
         /// Reports that the caller has pinned the state at entry `at`, so that the state can be offered as a
         /// snapshot. `None` means that the caller has released the state.
         fn snapshot_prepared(&mut self, at: Option<Index>);

@@ -184,13 +184,16 @@ fn show(text: &str) -> Exit {
     }
 }
 
+/// The rules of the last release. A rolling upgrade is tested from no older one, so `plait rotate` must refuse those.
+const ROLLING_RULES_MIN: u16 = 6;
+
 fn show_versions() -> Exit {
     let (first, newest) = (plait_replica::Versions::FIRST, node::versions());
     let document = serde_json::json!({
         "schema": "plait.node-versions/1",
         "format": [plait_base::FORMATS.start(), plait_base::FORMATS.end()],
         "protocol": [first.protocol, newest.protocol],
-        "rules": [first.rules, newest.rules],
+        "rules": [ROLLING_RULES_MIN, newest.rules],
     });
     show(&format!("{document}\n"))
 }

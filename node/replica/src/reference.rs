@@ -132,11 +132,6 @@ impl Reference {
 }
 
 impl Replica {
-    /// Makes the node refuse its clients' proposals as if others had used up its limit, or ends that.
-    pub fn refuse_proposals(&mut self, refuses: bool) {
-        self.consensus.limit_proposals(if refuses { 0 } else { self.config.limits.proposals_max });
-    }
-
     /// Number of all proposals that this process has made, with those that no client has asked for.
     pub fn proposed(&self) -> u64 {
         self.consensus.proposed()

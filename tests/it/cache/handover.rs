@@ -1,7 +1,7 @@
 //! A planned handover closes no connection at the front door, or at a node that stays.
 
 use super::{ANSWER_MAX, PASSWORD, at, front, select};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 use std::io::{Read, Write};

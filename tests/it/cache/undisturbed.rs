@@ -2,7 +2,7 @@
 
 use super::{ask, at, connect, copy, front, select, writable};
 use crate::faults::is_frozen;
-use plait_client::resp::{Answer, Connection};
+use plait_library::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::raw::{self, Raw, Told};
 use plait_tests::wait;
@@ -121,7 +121,7 @@ fn a_long_command_delays_only_the_cache() {
 fn sentinel_answers_as_redis_does(port: u16) {
     let mut sentinel = Connection::open(at(port), ANSWER_MAX).expect("the port is open");
     let mut words = |command: &[&str]| {
-        let answer = plait_client::resp::json(&sentinel.ask(command).expect("it answers"));
+        let answer = plait_library::resp::json(&sentinel.ask(command).expect("it answers"));
         answer.as_array().cloned().unwrap_or_else(|| panic!("{command:?}: {answer}"))
     };
     let replica = &words(&["SENTINEL", "replicas", "mymaster"])[0];

@@ -1,7 +1,7 @@
 //! A client that shares no code with the probes. It stores a new row, key or file, as an application does:
 //! as a user without privileges, and through the mounts.
 
-use plait_client::ports::Block;
+use plait_control::ports::Block;
 use plait_proto::doors::CACHE_FRONT;
 use plait_tests::cluster::{Cluster, generous_scale};
 use plait_tests::raw::{Raw, Told};

@@ -1,7 +1,7 @@
 //! State that takes much more memory than its requests have bytes. `tests/accounting` has each kind without processes.
 
 use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, up_within};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
 use plait_tests::wait;

@@ -1,7 +1,7 @@
 //! One greedy client at a time: what it is told, and what the others keep.
 
 use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, fill, up_within};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::raw::{Raw, Told};
 use plait_tests::{need, wait};

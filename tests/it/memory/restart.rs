@@ -1,7 +1,7 @@
 //! A start fits into the memory of a running node, however many entries its log has.
 
 use super::{LIMIT, SMALL_KIB, assert_no_node_has_ended, up_within};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 

@@ -5,7 +5,7 @@ use super::cache::forms::{FORMS, Form};
 use super::law::{self, Outcome, Report};
 use super::sql::client::{PROTOCOLS, Protocol};
 use super::{NODES, PATIENCE, SMALL_BUDGET, cache, cluster_with, sql};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::{Cluster, run};
 use plait_tests::need;
 use plait_tests::raw::{Raw, Told};

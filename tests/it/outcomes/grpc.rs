@@ -1,7 +1,7 @@
 //! The client library for gRPC, in a form that threads without tokio can call.
 
 use super::law::Outcome;
-use plait_client::{Client, Error, Policy};
+use plait_library::{Client, Error, Policy};
 use plait_tests::cluster::Cluster;
 use std::net::SocketAddr;
 use std::sync::LazyLock;

@@ -181,7 +181,11 @@ fn web_nodes_come_and_go_under_load() {
     site.plait(&["start", "n1"]).ok();
     site.whole();
     let drill = site.plait(&["site", "drill", "w1", "--fault", "kill", "--json"]).ok().json();
-    assert_eq!((&drill["valid"], &drill["faults"][0]["target"]), (&json!(true), &json!("w1")), "{drill}");
+    assert_eq!(
+        (&drill["verdict"], &drill["faults"][0]["target"]),
+        (&json!("valid"), &json!("w1")),
+        "{drill}"
+    );
     assert!(drill["longest_pause_s"].as_f64() >= drill["faults"][0]["longest_wait_s"].as_f64(), "{drill}");
     let load = site.plait(&["load", "shop", "--for", "3s", "--json"]).json();
     assert!(load["visitors"]["pages"].as_u64() > Some(0) && load["visitors"]["failed"] == 0, "{load}");

@@ -14,7 +14,7 @@ pub struct Story {
 pub const CLUSTER: Story = Story {
     name: "cluster",
     label: "",
-    commands: "up, kill n7, status, ls, env, doctor, config show, config explain, config check, events, events --since 0, \
+    commands: "up, kill n7, status, ls, env, doctor, config show, config explain, config check, events, events --since 10m, \
         logs, version, wait, sql -e SELECT/**/1, debug log n1, cache SET a 1, files mkdir var/d, files ls var, \
         files stat var/d, files df, files heal, files scrub, load bank --for 1s, load counter --for 1s, \
         bench txn --for 1s --clients 2, cut n1>n2, slow n1-n2 --delay 1ms, drop n1>n2 --loss 1%, \

@@ -2,7 +2,7 @@
 
 use super::{line, make_tables, verdict};
 use crate::readings::list;
-use crate::surface::{check_document, release_to_record};
+use crate::surface::check_document;
 use plait_tests::cluster::{Cluster, Ran};
 use plait_tests::need;
 use plait_tests::tree::root;
@@ -205,7 +205,7 @@ fn the_effects_of_6db6351_stay_accepted() {
 fn effects_stay_accepted(commit: &str) {
     let Some(cluster) = start("sweep-released") else { return };
     let released = root().join(format!("tests/fixtures/releases/{commit}.accepted"));
-    let recorded = release_to_record().map(|release| release.join("accepted"));
+    let recorded = std::env::var_os("PLAIT_RECORD_ACCEPTED").map(std::path::PathBuf::from);
 
     let mut options = vec!["--accepted", recorded.as_ref().unwrap_or(&released).to_str().unwrap()];
     if recorded.is_some() {

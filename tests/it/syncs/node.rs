@@ -2,8 +2,8 @@
 
 use super::WAIT_MAX;
 use super::trace::{self, Call, Marker};
-use plait_client::Admin;
-use plait_client::resp::{Answer, Connection};
+use plait_library::Admin;
+use plait_library::resp::{Answer, Connection};
 use plait_tests::cluster::{Cluster, binary, run};
 use plait_tests::raw::{Raw, Told};
 use plait_tests::{http, wait};

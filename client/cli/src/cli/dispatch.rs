@@ -2,7 +2,6 @@
 
 use super::{Ctx, Verb};
 use crate::verb;
-use crate::verb::node_events::Since;
 use plait_control::fail::Res;
 use std::process::ExitCode;
 
@@ -21,14 +20,13 @@ pub(super) async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Wipe { nodes, i_accept_data_loss } => {
             verb::node::wipe(ctx, &nodes.0, i_accept_data_loss).await?
         }
-        Verb::Explain { since, faults } => verb::explain::run_with_health(ctx, since, faults).await?,
+        Verb::Explain { since, faults } => verb::explain::run(ctx, since, faults).await?,
         Verb::Probe(verb) => return verb::probe::run(ctx, &verb).await,
         Verb::Jobs { verb } => verb::jobs::run(ctx, verb).await?,
         Verb::Sql(args) => verb::sql::run(ctx, &args).await?,
         Verb::Cache { words } => verb::cache::run_explained(ctx, &words).await?,
-        Verb::Failover { service: verb::failover::Service::Cache } => verb::failover::cache(ctx).await?,
-        Verb::FailoverTo { service: verb::failover::Service::Cache, to } => {
-            verb::failover::cache_to(ctx, to).await?
+        Verb::Failover { service: verb::failover::Service::Cache, to } => {
+            verb::failover::cache(ctx, to).await?
         }
         Verb::Files { verb: verb::files::FilesVerb::Heal { .. }, .. } => {
             return verb::files::heal::heal(ctx).await;
@@ -51,18 +49,14 @@ pub(super) async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Drop { links, loss } => verb::fault::drop(ctx, &links, loss).await?,
         Verb::Throttle { links, rate } => verb::fault::throttle(ctx, &links, rate).await?,
         Verb::Disk(verb) => verb::fault::disk(ctx, verb).await?,
-        Verb::HealWith { all: true, .. } => verb::fault::heal_all(ctx).await?,
-        Verb::Heal { id } | Verb::HealWith { id, .. } => verb::fault::heal(ctx, id).await?,
+        Verb::Heal { all: true, .. } => verb::fault::heal_all(ctx).await?,
+        Verb::Heal { id, .. } => verb::fault::heal(ctx, id).await?,
         Verb::PowerOff { target, before_answer } => verb::power::off(ctx, &target, before_answer).await?,
         Verb::Bootstrap { node, i_accept_data_loss } => {
             verb::bootstrap::run(ctx, node, i_accept_data_loss).await?
         }
         Verb::Logs { who, lines, follow } => verb::logs::run(ctx, who.as_deref(), lines, follow).await?,
-        Verb::Events { node, since: Some(Since::Position(position)), follow, .. } => {
-            verb::node_events::run(ctx, node, position, follow).await?
-        }
         Verb::Events { node, since, lines, follow } => {
-            let since = since.and_then(Since::span);
             verb::events::run(ctx, &verb::events::Wanted { node, since, lines, follow }).await?
         }
         Verb::Wait { what, node } => verb::wait::run(ctx, what, node).await?,
@@ -74,8 +68,7 @@ pub(super) async fn verb(ctx: &Ctx, verb: Verb) -> Res<ExitCode> {
         Verb::Attach(args) => verb::attach::run(ctx, &args).await?,
         Verb::Config(verb) => verb::config::run(ctx, &verb).await?,
         Verb::Debug(verb) => verb::debug::run(ctx, &verb)?,
-        Verb::Drill { what } => return verb::drill::run(ctx, &what).await,
-        Verb::DrillWith(args) => return verb::drill::run_with(ctx, args).await,
+        Verb::Drill(args) => return verb::drill::run(ctx, args).await,
         Verb::OwnTests(verb) => return verb::own_tests::run(ctx, verb).await,
         Verb::Compare(args) => return verb::compare::run(ctx, args).await,
         Verb::Load(verb) => return verb::load::run(ctx, &verb).await,

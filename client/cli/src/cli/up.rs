@@ -1,22 +1,12 @@
-//! The options of `plait up`. `--nodes`, `--owner`, `--real` and its files are among the settings.
+//! The options of `plait up`.
 
-use clap::{ArgMatches, Args, Command, FromArgMatches};
+use clap::Args;
+use plait_control::ops::up::Options;
 
 pub(crate) const INIT_IDS: [&str; 2] = ["strided", "consecutive"];
 
-#[derive(Debug, Default)]
+#[derive(Debug, Args)]
 pub struct UpArgs {
-    pub port_base: Option<u16>,
-    pub timing_scale: Option<u32>,
-    /// Settings as `KEY=VALUE`.
-    pub set: Vec<String>,
-    pub unset: Vec<String>,
-    /// Settings that the cluster does not keep.
-    pub once: Vec<String>,
-}
-
-#[derive(Args)]
-struct Typed {
     /// First of the cluster's 100 ports, or 0 for any free ones; the cluster keeps them
     #[arg(long, value_name = "PORT", env = "PLAIT_PORT_BASE")]
     port_base: Option<u16>,
@@ -37,7 +27,7 @@ struct Typed {
     owner: Option<u32>,
     /// Stay until Ctrl-C or SIGTERM, and then stop the cluster
     #[arg(long, env = "PLAIT_FOREGROUND", conflicts_with = "owner", value_parser = clap::builder::FalseyValueParser::new())]
-    foreground: bool,
+    pub(crate) foreground: bool,
     /// Until the next stop, also serve other hosts at this IPv4 address, or at all with 0.0.0.0; needs a password in PLAIT_PASSWORD [env: PLAIT_LISTEN_ADDRESS]
     #[arg(long, value_name = "IP", alias = "listen")]
     listen_address: Option<String>,
@@ -46,10 +36,10 @@ struct Typed {
     advertise_host: Option<String>,
     /// Load the .sql and .sql.gz files of this directory into a new cluster, sorted by name
     #[arg(long, value_name = "DIR", env = "PLAIT_INIT_DIR")]
-    init_dir: Option<String>,
+    pub(crate) init_dir: Option<String>,
     /// The ids that those files generate: 1, 4, 7 as later, or 1, 2, 3 as on a single server [default: strided]
     #[arg(long, value_name = "IDS", value_parser = INIT_IDS, env = "PLAIT_INIT_IDS")]
-    init_ids: Option<String>,
+    pub(crate) init_ids: Option<String>,
     #[command(flatten)]
     real: RealArgs,
 }
@@ -82,46 +72,25 @@ impl RealArgs {
     }
 }
 
-impl FromArgMatches for UpArgs {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<UpArgs, clap::Error> {
-        let Typed {
-            port_base,
-            timing_scale,
-            mut set,
-            unset,
-            nodes,
-            owner,
-            foreground,
-            listen_address,
-            advertise_host,
-            init_dir,
-            init_ids,
-            real,
-        } = Typed::from_arg_matches(matches)?;
-        set.extend(nodes.map(|nodes| format!("nodes={nodes}")));
-        set.extend(owner.map(|pid| format!("owner={pid}")));
-        set.extend(foreground.then(|| "foreground=".to_owned()));
-        set.extend(init_dir.map(|dir| format!("init_dir={dir}")));
-        set.extend(init_ids.map(|ids| format!("init_ids={ids}")));
-        set.extend(real.settings());
+impl UpArgs {
+    pub(crate) fn options(&self) -> Options {
+        let mut set = self.set.clone();
+        set.extend(self.nodes.map(|nodes| format!("nodes={nodes}")));
+        set.extend(self.real.settings());
 
         // A later plain `plait up` must not open the cluster to other hosts by surprise.
-        let mut once = Vec::from_iter(listen_address.map(|address| format!("listen_address={address}")));
-        once.extend(advertise_host.map(|host| format!("advertise_host={host}")));
-        Ok(UpArgs { port_base, timing_scale, set, unset, once })
-    }
+        let mut once =
+            Vec::from_iter(self.listen_address.iter().map(|address| format!("listen_address={address}")));
+        once.extend(self.advertise_host.iter().map(|host| format!("advertise_host={host}")));
 
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        UpArgs::from_arg_matches(matches).map(|args| *self = args)
-    }
-}
-
-impl Args for UpArgs {
-    fn augment_args(command: Command) -> Command {
-        Typed::augment_args(command)
-    }
-
-    fn augment_args_for_update(command: Command) -> Command {
-        Typed::augment_args_for_update(command)
+        Options {
+            port_base: self.port_base,
+            timing_scale: self.timing_scale,
+            set,
+            unset: self.unset.clone(),
+            once,
+            owner: self.owner,
+            has_consecutive_ids: false,
+        }
     }
 }

@@ -2,17 +2,10 @@
 
 use crate::cli::{ConfigVerb, Ctx};
 use crate::say;
-use plait_control::cluster::{Cluster, Setting, variable};
+use plait_control::cluster::variable;
 use plait_control::fail::{Fail, Res, nearest};
 use plait_control::ops::config::{self, Line, Values};
 use serde_json::json;
-
-pub use config::Change;
-
-/// Compares the configuration of the running nodes with these settings.
-pub fn changes(ctx: &Ctx, cluster: &Cluster, settings: &[Setting]) -> Res<Vec<Change>> {
-    config::changes(&ctx.control(), cluster, settings)
-}
 
 pub async fn run(ctx: &Ctx, verb: &ConfigVerb) -> Res<()> {
     if matches!(verb, ConfigVerb::Check) {

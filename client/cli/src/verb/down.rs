@@ -4,8 +4,6 @@ use crate::cli::Ctx;
 use plait_control::fail::Res;
 use plait_control::ops::down::{self, Down};
 
-pub use down::{BUSY_MAX, end, only_me};
-
 pub async fn run(ctx: &Ctx, wipe: bool) -> Res<()> {
     let backups = plait_backup::repository::whereabouts(&ctx.place);
     let was_attached = ctx.place.is_attached();

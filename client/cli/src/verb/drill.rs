@@ -6,12 +6,10 @@ use plait_control::fail::Res;
 use plait_trial::preset::{drill, own};
 use std::process::ExitCode;
 
-pub use drill::Deed;
-
 #[derive(Debug, clap::Args)]
 pub struct DrillArgs {
     /// Only these failures [default: all four]
-    what: Vec<Deed>,
+    what: Vec<drill::Deed>,
     /// A shell command that places one order, named $PLAIT_ORDER, with the variables of `plait env`; exit code 0 means acknowledged
     #[arg(long)]
     command: Option<String>,
@@ -20,11 +18,7 @@ pub struct DrillArgs {
     orders: Option<String>,
 }
 
-pub async fn run(ctx: &Ctx, deeds: &[Deed]) -> Res<ExitCode> {
-    run_with(ctx, DrillArgs { what: deeds.to_vec(), command: None, orders: None }).await
-}
-
-pub(crate) async fn run_with(ctx: &Ctx, DrillArgs { what, command, orders }: DrillArgs) -> Res<ExitCode> {
+pub async fn run(ctx: &Ctx, DrillArgs { what, command, orders }: DrillArgs) -> Res<ExitCode> {
     let own = command.map(|command| own::Own { command, orders });
     let (ended, noticed) = drill::drill(&ctx.control(), &what, own.as_ref()).await?;
     let rows = noticed.iter().map(|one| {

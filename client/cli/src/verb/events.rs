@@ -2,11 +2,11 @@
 
 use crate::cli::Ctx;
 use crate::say;
-use crate::verb::logs;
 use plait_control::cluster::Cluster;
 use plait_control::events::{self, Event};
 use plait_control::fail::Res;
 use plait_control::slot::Slot;
+use plait_control::tail;
 use serde_json::{Value, json};
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -44,7 +44,7 @@ impl News {
     pub async fn next(&mut self) -> Vec<Event> {
         tokio::time::sleep(LOOK_EVERY).await;
 
-        let lines = self.0.iter_mut().flat_map(|(path, at)| logs::grown(path, at));
+        let lines = self.0.iter_mut().flat_map(|(path, at)| tail::grown(path, at));
         let mut new: Vec<Event> = lines.filter_map(|line| Event::parse(&line)).collect();
         new.sort_by_key(|event| event.wall_us);
         new
@@ -66,8 +66,7 @@ pub async fn run(ctx: &Ctx, wanted: &Wanted) -> Res<()> {
     if wanted.follow && ctx.say.json {
         all.iter().for_each(|event| say::print_line(&event.document.to_string()));
     } else {
-        // `silent` lists the nodes that did not answer. Files need no answer.
-        ctx.say.result("events", json!({ "events": document, "older": older, "silent": [] }), || {
+        ctx.say.result("events", json!({ "events": document, "older": older }), || {
             let mut text = match older {
                 0 => String::new(),
                 _ => format!("({older} older events; show them with -n {})\n", older + all.len()),

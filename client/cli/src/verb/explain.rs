@@ -12,20 +12,16 @@ use std::time::Duration;
 /// Width of the sentences, in characters.
 const WIDTH: usize = 88;
 
-/// Shows the newest `faults` faults that began at most `since` ago.
-pub fn run(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
-    show(ctx, since, faults, None)
-}
-
-/// The same, and then the present state, whose cause may have left no event.
-pub async fn run_with_health(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
+/// Shows the newest `faults` faults that began at most `since` ago, and then the present state, whose cause may have left
+/// no event.
+pub async fn run(ctx: &Ctx, since: Option<Duration>, faults: usize) -> Res<()> {
     let present = match health::observe(&ctx.control()).await {
         Ok((_, reading)) => {
             Present { is_good: reading.level == Level::Good, sentence: reading.sentence, next: reading.next }
         }
         Err(fail) => Present { is_good: false, sentence: format!("{}.", fail.what), next: fail.next },
     };
-    show(ctx, since, faults, Some(present))
+    show(ctx, since, faults, &present)
 }
 
 struct Present {
@@ -41,7 +37,7 @@ impl Present {
     }
 }
 
-fn show(ctx: &Ctx, since: Option<Duration>, faults: usize, present: Option<Present>) -> Res<()> {
+fn show(ctx: &Ctx, since: Option<Duration>, faults: usize, present: &Present) -> Res<()> {
     Cluster::load(&ctx.place)?;
     super::attach::note_if_detached(ctx);
     let since_us = since.map_or(0, |since| events::now_us().saturating_sub(since.as_micros() as u64));
@@ -49,26 +45,19 @@ fn show(ctx: &Ctx, since: Option<Duration>, faults: usize, present: Option<Prese
     stories.retain(|story| story.from_us >= since_us);
     let older = stories.len().saturating_sub(faults);
     stories.drain(..older);
-    let now = present.as_ref().map(|it| serde_json::json!({ "sentence": it.sentence, "next": it.next }));
+    let now = serde_json::json!({ "sentence": present.sentence, "next": present.next });
     ctx.say.result("explain", serde_json::json!({ "stories": stories, "older": older, "now": now }), || {
-        let first = match &present {
+        let first = match present.is_good {
             _ if older > 0 => {
                 Some(format!("({older} older faults; show them with -n {})\n", older + stories.len()))
             }
             _ if !stories.is_empty() => None,
             _ if ctx.place.is_attached() => Some("The nodes' events show no outage.".to_owned()),
-            Some(present) if !present.is_good => {
-                Some("The events show no cause of the present state.".to_owned())
-            }
+            false => Some("The events show no cause of the present state.".to_owned()),
             _ => Some(format!("No fault is recorded. Make one, for example: {}", ctx.command("kill n1"))),
         };
         let stories = stories.iter().map(|story| text(ctx, story));
-        first
-            .into_iter()
-            .chain(stories)
-            .chain(present.iter().map(Present::text))
-            .collect::<Vec<_>>()
-            .join("\n")
+        first.into_iter().chain(stories).chain([present.text()]).collect::<Vec<_>>().join("\n")
     });
     Ok(())
 }

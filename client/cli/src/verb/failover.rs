@@ -13,12 +13,8 @@ pub enum Service {
     Cache,
 }
 
-pub async fn cache(ctx: &Ctx) -> Res<()> {
-    cache_to(ctx, None).await
-}
-
 /// Makes `wanted` the primary, or any other node if it is `None`.
-pub async fn cache_to(ctx: &Ctx, wanted: Option<Slot>) -> Res<()> {
+pub async fn cache(ctx: &Ctx, wanted: Option<Slot>) -> Res<()> {
     let Moved { from: old, to: new, took, warning } = failover::cache_to(&ctx.control(), wanted).await?;
     ctx.say.result(
         "failover",

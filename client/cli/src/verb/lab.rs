@@ -40,17 +40,13 @@ pub enum LabVerb {
     #[command(alias = "list")]
     Ls,
     /// Start a lab on a cluster of its own, in place of the lab that is under way
-    #[command(name = "start")]
-    StartOn {
+    Start {
         /// A number, an id, or the folder of a lab [default: the lab that is under way, from its beginning]
         lab: Option<String>,
         /// Run it on the real Galera or Redis; labs 22 to 26 can
         #[arg(long)]
         real: bool,
     },
-    /// The same on Plait's services, for programs that build this value.
-    #[command(skip)]
-    Start { lab: Option<String> },
     /// Show the question, or after the prediction the steps
     Show,
     /// Write down what you expect, as a letter
@@ -136,8 +132,7 @@ pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
 
     match verb {
         LabVerb::Ls => ls(ctx, labs.as_deref())?,
-        LabVerb::Start { lab } => start(ctx, lab, labs.as_deref(), false).await?,
-        LabVerb::StartOn { lab, real } => start(ctx, lab, labs.as_deref(), real).await?,
+        LabVerb::Start { lab, real } => start(ctx, lab, labs.as_deref(), real).await?,
         LabVerb::Show => show(ctx, &current()?).await?,
         LabVerb::Predict { choice } => {
             let mut sitting = current()?;

@@ -7,7 +7,7 @@ use serde_json::json;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub use plait_control::tail::{end_of, grown, tail};
+use plait_control::tail::{grown, tail};
 
 const WHO: [&str; 4] = ["n1", "n2", "n3", "supervise"];
 /// Pause between two checks for new lines.

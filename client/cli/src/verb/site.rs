@@ -145,7 +145,7 @@ fn exit_on_interrupt(ctx: &Ctx) -> oneshot::Sender<()> {
 async fn start(ctx: &Ctx, args: SiteArgs) -> Res<()> {
     let SiteArgs { app, preset, with, root, writable, cron, env, workers, routing, otlp, mistakes, cluster } =
         args;
-    let prepared = super::up::prepare(ctx, &cluster, Seed::default()).await?;
+    let prepared = super::up::prepare(ctx, &cluster, Seed::default(), Vec::new()).await?;
 
     let interruptible = exit_on_interrupt(ctx);
     let source = app.map(Source::Directory).or(preset.map(Source::Preset));

@@ -2,12 +2,12 @@
 
 use crate::cli::Ctx;
 use crate::say;
-use crate::verb::up::ready::mending;
 use plait_control::account::Reads;
 use plait_control::cluster::service_word;
 use plait_control::fail::Res;
 use plait_control::faults::{self, Way};
 use plait_control::health::Level;
+use plait_control::ops::ready::mending;
 use plait_control::ops::status::Status;
 use plait_control::real::Service;
 use plait_control::real::health::Report;
@@ -15,8 +15,6 @@ use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState, NodeView};
 
 use std::time::Duration;
-
-pub use plait_control::ops::status::leader;
 
 /// Largest width of the text, in characters.
 const WIDTH: usize = 80;
@@ -89,7 +87,7 @@ fn crashed(ctx: &Ctx, node: &NodeView, standing: &[faults::Fault]) -> String {
         return text
             + &format!("  next: give its disk space again, which also starts it: {}\n", ctx.command("heal"));
     }
-    let [mend, otherwise] = mending(ctx, slot, node.exit_code);
+    let [mend, otherwise] = mending(&ctx.control(), slot, node.exit_code);
     text + &format!("  next: {mend}\n    or: {otherwise}\n    or: {}\n", ctx.command(&format!("logs {slot}")))
 }
 

@@ -10,21 +10,14 @@ use plait_control::ports::Block;
 use plait_control::slot::Slot;
 use plait_control::text::quoted;
 use seed::Seed;
+use std::path::PathBuf;
 
 mod foreground;
 pub(crate) mod image;
-pub mod ready;
 pub(crate) mod seed;
 
-pub use plait_control::ops::ready::LOG_LINES;
-
 pub async fn run(ctx: &Ctx, args: &UpArgs) -> Res<()> {
-    start(ctx, args, Seed::default()).await
-}
-
-/// Takes the flags that begin with `key` out of the settings, and returns the value of the last one.
-fn take_flag(flags: &mut Vec<String>, key: &str) -> Option<String> {
-    flags.extract_if(.., |flag| flag.starts_with(key)).last().map(|flag| flag[key.len()..].to_owned())
+    start(ctx, args, Seed::default(), Vec::new()).await
 }
 
 /// A start whose seed data are loaded.
@@ -41,41 +34,36 @@ impl Prepared {
     }
 }
 
-/// Loads the seed data into a new cluster, and takes the options that are no settings of the nodes.
-pub(crate) async fn prepare(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<Prepared> {
+/// Loads the seed data into a new cluster. `defaults` are settings for this start, unless `args` have the same keys.
+pub(crate) async fn prepare(
+    ctx: &Ctx,
+    args: &UpArgs,
+    mut seed: Seed,
+    mut defaults: Vec<String>,
+) -> Res<Prepared> {
+    let mut options = args.options();
     // The variable names the ports of the user's own cluster. A lab's cluster keeps its own.
-    let port_base = args.port_base.filter(|_| !ctx.place.lab().exists());
-    let mut options = up::Options {
-        port_base,
-        timing_scale: args.timing_scale,
-        set: args.set.clone(),
-        unset: args.unset.clone(),
-        once: args.once.clone(),
-    };
-    let seed = seed.with_flags(&mut options.set);
-    let is_foreground = take_flag(&mut options.set, "foreground=").is_some();
+    options.port_base = options.port_base.filter(|_| !ctx.place.lab().exists());
+
+    let key_of = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
+    defaults.retain(|flag| options.set.iter().all(|own| key_of(own) != key_of(flag)));
+    options.once.splice(..0, defaults);
+
+    seed.dir = args.init_dir.as_ref().filter(|dir| !dir.is_empty()).map(PathBuf::from);
+    if let Some(ids) = &args.init_ids {
+        seed.birth.has_consecutive_ids = ids == "consecutive";
+    }
 
     Box::pin(seed.plant(ctx, &options)).await?;
-    Ok(Prepared { options, is_foreground, client_user: seed.client_user })
+    Ok(Prepared { options, is_foreground: args.foreground, client_user: seed.client_user })
 }
 
-async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed) -> Res<()> {
-    let prepared = prepare(ctx, args, seed).await?;
+async fn start(ctx: &Ctx, args: &UpArgs, seed: Seed, defaults: Vec<String>) -> Res<()> {
+    let prepared = prepare(ctx, args, seed, defaults).await?;
     if prepared.is_foreground {
         return prepared.in_foreground(ctx).await;
     }
     show(ctx, up::up(&ctx.control(), &prepared.options, None).await?)
-}
-
-/// Starts the cluster from the data of one node. The others join with no data.
-pub async fn from(ctx: &Ctx, node: Slot) -> Res<()> {
-    show(ctx, up::up(&ctx.control(), &up::Options::default(), Some(node)).await?)
-}
-
-/// `plait bootstrap` for data that must be converted first. Returns false, and does nothing, for other data.
-pub async fn from_old_data(ctx: &Ctx, accepted: bool) -> Res<bool> {
-    let started = up::from_old_data(&ctx.control(), accepted).await?;
-    started.map_or(Ok(false), |up| show(ctx, up).map(|()| true))
 }
 
 /// Shows the cluster. Fails if one of its nodes can't be used.

@@ -10,7 +10,6 @@ use serde_json::Value;
 
 /// A load runs until it is ended, but at most for an hour.
 const BUYERS: Work = Work::Buyers { span_ms: 3_600_000, rate: 20, has_one_writer: false };
-const SHOP: Work = Work::Shop { span_ms: 3_600_000, rate: 100 };
 const NODE_FAULTS: [&str; 8] =
     ["cut", "kill", "stop", "pause", "power-off", "clock", "full-disk", "slow-disk"];
 const LINK_FAULTS: [&str; 3] = ["slow", "cut", "drop"];
@@ -32,12 +31,8 @@ enum Action {
 
 /// The name of each button, with its action. The name of a fault is its command.
 fn all() -> Vec<(String, Action)> {
-    let plain = [
-        ("mend", Action::Mend),
-        ("load buyers", Action::Load(BUYERS)),
-        ("load", Action::Load(SHOP)),
-        ("end-load", Action::EndLoad),
-    ];
+    let plain =
+        [("mend", Action::Mend), ("load buyers", Action::Load(BUYERS)), ("end-load", Action::EndLoad)];
     let mut all: Vec<(String, Action)> = plain.map(|(name, action)| (name.to_owned(), action)).into();
     let mut faults = vec!["power-off site".to_owned()];
     for slot in Slot::ALL {

@@ -11,7 +11,6 @@
 mod check;
 pub mod choice;
 pub mod data;
-mod deprecated;
 mod galera;
 mod gluster;
 pub mod health;
@@ -27,8 +26,6 @@ mod tools;
 pub mod transfer;
 
 pub use check::kept_files as check_files;
-#[allow(deprecated)]
-pub use deprecated::{is_real, refuse, services};
 pub use gluster::{brick as gluster_brick, dir as gluster_dir};
 pub use plait_load::Service;
 pub use redis::{debug_command, fail_over};

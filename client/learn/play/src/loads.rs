@@ -321,7 +321,7 @@ async fn bank(hand: &Hand, span_ns: u64, rate: u64, clients: u64, keys: u64) -> 
     let (done, violation) =
         (audit.borrow().done(&read).unwrap_or_default(), audit.borrow().last(&read).pop());
     Ok(verdict(
-        json!({ "yes": yes, "no": no, "unknown": unknown, "unknown_present": done, "unknown_absent": unknown - done }),
+        json!({ "yes": yes, "no": no, "unknown": unknown, "unknown_done": done, "unknown_absent": unknown - done }),
         yes,
         violation,
     ))

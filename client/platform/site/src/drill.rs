@@ -79,7 +79,6 @@ struct Made {
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Drill {
-    pub valid: bool,
     pub sentence: String,
     /// Each broken promise.
     pub findings: Vec<String>,

@@ -185,7 +185,7 @@ enum Verb {
     /// Make a failing plan small: remove everything that the failure does not need.
     Shrink(Shrink),
     /// Run the plans of a directory that failed once and must not fail again.
-    #[command(name = "regress", visible_alias = "bank")]
+    #[command(name = "regress")]
     Bank { dir: PathBuf },
     /// Draw a run as one HTML file: a plan, a seed, a history, or the directory of a `live` run.
     Report {

@@ -14,10 +14,6 @@ pub(super) const GROUPS_IN_FLIGHT_MAX: usize = 2;
 const PATIENCE_TICKS: u32 = 20;
 
 impl Member {
-    pub fn limit_proposals(&mut self, max: usize) {
-        self.group.origin.max = max;
-    }
-
     pub fn proposed(&self) -> u64 {
         self.group.origin.proposed()
     }

@@ -116,7 +116,6 @@ pub mod column {
     pub const ENUM: u16 = 1 << 8;
     pub const AUTO_INCREMENT: u16 = 1 << 9;
     pub const SET: u16 = 1 << 11;
-    pub const NO_DEFAULT_VALUE: u16 = 1 << 12;
     pub const PART_KEY: u16 = 1 << 14;
     pub const NUM: u16 = 1 << 15;
 }

@@ -4,7 +4,7 @@ use super::client::{Client, Protocol, Words, words};
 use super::commands::{Command, DELETE_OLD, INITIAL, KEYS, SET_FIRST, SET_LAST, State};
 use super::forms::Form;
 use crate::outcomes::law::Outcome;
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use std::fmt::{self, Display};
 
 /// The place of the command under test among the others.

@@ -3,7 +3,7 @@
 use crate::outcomes::PATIENCE;
 use crate::outcomes::grpc::{self, block_on};
 use crate::outcomes::law::Outcome;
-use plait_client::resp::{self, Answer, Connection};
+use plait_library::resp::{self, Answer, Connection};
 use plait_tests::cluster::Cluster;
 use std::net::SocketAddr;
 
@@ -21,7 +21,7 @@ pub const PROTOCOLS: [Protocol; 3] = [Protocol::Resp, Protocol::RespForwarded, P
 
 pub enum Client {
     Resp(Connection),
-    Grpc(plait_client::Client),
+    Grpc(plait_library::Client),
 }
 
 /// The port that leads to the primary through this node.

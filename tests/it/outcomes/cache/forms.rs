@@ -2,7 +2,7 @@
 
 use super::client::{Words, outcome, words};
 use crate::outcomes::law::Outcome;
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 
 /// The code for the nil with which EXEC answers if a watched key has changed.
 pub const WATCHED_KEY_CHANGED: &str = "nil";

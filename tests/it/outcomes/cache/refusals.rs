@@ -6,7 +6,7 @@ use super::commands::{COMMANDS, Command, failing};
 use super::forms::{Form, WATCHED_KEY_CHANGED};
 use crate::outcomes::PATIENCE;
 use crate::outcomes::law::{ACKNOWLEDGED, UNKNOWN};
-use plait_client::resp::Answer;
+use plait_library::resp::Answer;
 use plait_tests::cluster::Cluster;
 use plait_tests::wait;
 

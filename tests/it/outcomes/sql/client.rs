@@ -5,7 +5,7 @@ use super::rows::{self, Row};
 use super::writes::Request;
 use crate::outcomes::grpc::{self, block_on};
 use crate::outcomes::law::Outcome;
-use plait_client::Session;
+use plait_library::Session;
 use plait_tests::cluster::Cluster;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,7 +2,7 @@
 
 use super::client::Protocol;
 use super::rows::Row;
-use plait_client::{Script, Value};
+use plait_library::{Script, Value};
 
 pub struct Write {
     pub name: &'static str,

@@ -76,7 +76,7 @@ pub(super) fn timing_scale(asked: Option<u32>) -> u32 {
 pub(super) async fn go_on(ctx: &Ctx, mut homework: Homework, verb: &LabVerb) -> Res<Option<ExitCode>> {
     let name = quoted(&homework.name);
     match verb {
-        LabVerb::Show | LabVerb::StartOn { lab: None, real: false } => {
+        LabVerb::Show | LabVerb::Start { lab: None, real: false } => {
             start(ctx, &homework.assignment()?, &homework.name)?
         }
         LabVerb::Hint => {

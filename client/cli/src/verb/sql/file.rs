@@ -26,8 +26,8 @@ pub(super) fn content(named: Option<Vec<u8>>, wanted: Option<&str>) -> Res<Optio
             return refuse(why, "write the file's name as one text behind LOCAL INFILE");
         }
         (Some(_), None) => {
-            let why = "the node has not asked for the file; older releases don't".to_owned();
-            return refuse(why, "use the mariadb client, or upgrade the nodes: plait rotate --help");
+            let why = "the node has not asked for the file".to_owned();
+            return refuse(why, "use the mariadb client");
         }
     };
     read(&named).map(Some)

@@ -37,7 +37,7 @@ pub async fn run(words: Vec<String>) -> Res<ExitCode> {
         Ok(cli) => cli,
         Err(code) => return Ok(code),
     };
-    let (ctx, Verb::Up(mut args)) = (cli.global.ctx()?, cli.verb) else {
+    let (ctx, Verb::Up(args)) = (cli.global.ctx()?, cli.verb) else {
         unreachable!("the line begins with `up`")
     };
 
@@ -64,17 +64,14 @@ pub async fn run(words: Vec<String>) -> Res<ExitCode> {
     }
 
     // As in MariaDB's image, the server's options end when they are taken out of the Compose file.
-    let key_of = |flag: &str| flag.split('=').next().unwrap_or_default().trim().to_owned();
-    let mut of_image = [defaults, options.settings].concat();
-    of_image.retain(|flag| args.set.iter().all(|own| key_of(own) != key_of(flag)));
-    args.once.splice(..0, of_image);
+    let of_image = [defaults, options.settings].concat();
 
     clients::forget_defaults(&ctx.place);
     seed.client_user = Some(variables.client_user());
 
     notes.extend(unread_mounts(&plait_system::machine::mounts()));
     notes.iter().for_each(|note| ctx.say.note(note));
-    super::start(&ctx, &args, seed).await.map(|()| ExitCode::SUCCESS)
+    super::start(&ctx, &args, seed, of_image).await.map(|()| ExitCode::SUCCESS)
 }
 
 /// True if neither a `PLAIT_…` variable nor `cluster.toml` has this setting.

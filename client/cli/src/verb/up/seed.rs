@@ -53,15 +53,6 @@ fn has_ending(path: &Path, endings: &[&str]) -> bool {
 }
 
 impl Seed {
-    /// Takes `init_dir=` and `init_ids=` out of the settings of a start.
-    pub fn with_flags(mut self, flags: &mut Vec<String>) -> Seed {
-        self.dir = super::take_flag(flags, "init_dir=").filter(|dir| !dir.is_empty()).map(PathBuf::from);
-        if let Some(ids) = super::take_flag(flags, "init_ids=") {
-            self.birth.has_consecutive_ids = ids == "consecutive";
-        }
-        self
-    }
-
     /// The files of the directory, in the order of their names.
     fn files(&self, ctx: &Ctx, dir: &Path) -> Res<Vec<PathBuf>> {
         let paths: io::Result<Vec<PathBuf>> =

@@ -5,7 +5,7 @@
 
 use super::owner::{self, Removal};
 use super::{down, up};
-use crate::cluster::{Cluster, Origin, Setting};
+use crate::cluster::Cluster;
 use crate::context::Context;
 use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
@@ -16,7 +16,6 @@ use std::time::Duration;
 
 /// The directory for such clusters, among the others. No cluster can have this name.
 const STAGING: &str = ".init";
-const CONSECUTIVE_IDS: &str = "sql.consecutive_ids";
 
 /// What differs for a cluster that is being made.
 #[derive(Debug, Default)]
@@ -27,12 +26,6 @@ pub struct Birth {
     pub settings: Vec<(String, String)>,
     /// Settings as `KEY=VALUE` that hold only while it is filled.
     pub flags: Vec<String>,
-}
-
-/// Takes the flag for consecutive ids out of the settings. They are safe only while the cluster is filled, so no other may have it.
-pub(super) fn take_flag(place: &Place, flags: &mut Vec<String>) -> Option<Setting> {
-    let is_meant = |flag: &mut String| flag == CONSECUTIVE_IDS && place.home.ends_with(STAGING);
-    flags.extract_if(.., is_meant).last().map(|key| Setting { key, value: true.into(), origin: Origin::Flag })
 }
 
 /// Does nothing if the cluster exists. `fill` gets the place of the running cluster.
@@ -50,7 +43,7 @@ pub async fn if_new(
     // A wrong setting, or a folder in the way, must not wait for a long load.
     place.check_own()?;
     let mut options = options.clone();
-    let owner = owner::take_flag(&mut options.set)?;
+    let owner = options.owner.take().map(owner::find).transpose()?;
     options.set.splice(..0, birth.settings.iter().map(|(key, value)| format!("{key}={value}")));
     let mut planned = Cluster::new(DEFAULT_BASE)?;
     up::settings::Changes::of(&options)?.apply(&ctx.silent(), &mut planned, false)?;
@@ -70,7 +63,7 @@ pub async fn if_new(
     options.port_base = Some(ANY_BASE);
     options.once.extend_from_slice(&birth.flags);
     options.once.extend(up::UNSEEN.map(str::to_owned));
-    options.once.extend(birth.has_consecutive_ids.then(|| CONSECUTIVE_IDS.to_owned()));
+    options.has_consecutive_ids = birth.has_consecutive_ids;
     owner::appoint(&staging.place, Process::myself(), Removal::Nothing)?;
     let filled = async {
         Box::pin(up::up(&staging, &options, None)).await?;

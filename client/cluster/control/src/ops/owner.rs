@@ -48,12 +48,8 @@ impl Ownership {
     }
 }
 
-/// Takes `owner=PID` out of the settings of `plait up`.
-pub(super) fn take_flag(flags: &mut Vec<String>) -> Res<Option<Process>> {
-    let Some(flag) = flags.extract_if(.., |flag| flag.starts_with("owner=")).last() else { return Ok(None) };
-    let pid = flag.trim_start_matches("owner=");
-    let owner = pid.parse().ok().and_then(Process::now).filter(Process::alive);
-    owner.map(Some).ok_or_else(|| {
+pub(super) fn find(pid: u32) -> Res<Process> {
+    Process::now(pid).filter(Process::alive).ok_or_else(|| {
         Fail::usage(format!("{pid} can't own a cluster"), "no process with this id runs")
             .next("name the process of your tests, as in a shell: --owner $$")
     })

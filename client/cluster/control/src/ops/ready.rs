@@ -169,8 +169,7 @@ async fn wait_for(
             return Err(fail);
         }
         if refusal::is_waiting_in_vain(ctx, &view, slot) {
-            // Scripts know this state by the exit code of a timeout.
-            let fail = Fail::timeout(
+            let fail = Fail::state(
                 format!("{slot} can't become ready"),
                 "It runs, and serves when the fault has ended.",
             );

@@ -303,7 +303,6 @@ async fn ask_nodes(
         let ask = async move {
             let admin = Admin::connect(&socket, patience).await.map_err(|_| "it does not run or answer")?;
             let json = admin.risks(reset).await.map_err(|_| "it does not answer")?;
-            let json = json.ok_or("it runs an older release")?;
             let collected = serde_json::from_str(&json).map_err(|_| "it runs a newer release")?;
             let status = admin.status().await.unwrap_or_default();
             let weakening =

@@ -53,6 +53,10 @@ pub struct Options {
     pub unset: Vec<String>,
     /// Settings for this start only, as `KEY=VALUE`. They override all others.
     pub once: Vec<String>,
+    /// The process with which the cluster ends.
+    pub owner: Option<u32>,
+    /// True if n1 generates the ids of a single server. That is safe only while a new cluster is filled.
+    pub has_consecutive_ids: bool,
 }
 
 /// `plait bootstrap` for data that must be converted first. Returns `None`, and does nothing, for other data.
@@ -223,7 +227,7 @@ async fn bring_up(ctx: &Context, args: &Options, from: Option<Slot>, mine: &mut 
     let _only = down::only_me(place)?;
 
     let changes = Changes::of(args)?;
-    if let Some(process) = owner::take_flag(&mut args.set.clone())? {
+    if let Some(process) = args.owner.map(owner::find).transpose()? {
         owner::appoint(place, process, if place.exists() { Removal::Nothing } else { Removal::Cluster })?;
     }
     let fresh = !place.exists();

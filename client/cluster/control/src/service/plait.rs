@@ -37,19 +37,13 @@ fn node_of(connection: u64) -> Slot {
     Slot::ALL[(connection + 2) as usize % 3]
 }
 
-/// An entry of the log goes to each disk, and each node must understand the request for it.
+/// An entry of the log goes to each disk.
 fn withholds_entry(states: &States) -> Option<String> {
     let has_full_disk = |slot: &&Slot| {
         states.view.node(**slot).state == NodeState::Running && faults::disk(&states.view.faults, **slot).full
     };
-    if let Some(slot) = states.cluster.slots().iter().find(has_full_disk) {
-        return Some(format!(
-            "The disk of {slot} is full. The node ends at the next write, so no write was tried."
-        ));
-    }
-
-    let old = states.accounts.iter().find(|account| account.is(|it| !it.probes))?;
-    Some(format!("{} runs an older release, so no write was tried.", old.slot))
+    let slot = states.cluster.slots().iter().find(has_full_disk)?;
+    Some(format!("The disk of {slot} is full. The node ends at the next write, so no write was tried."))
 }
 
 /// Lets one node try a write to the log.
@@ -128,11 +122,10 @@ fn compare_writes<T: PartialEq>(
     chain: fn(&NodeStatus) -> &String,
     things: &str,
 ) -> Comparison {
-    let has_chains = statuses(&states.accounts).all(|it| !chain(it).is_empty());
     let head = |it: &NodeStatus| (chain(it).clone(), format!("has {things} with the hash {}", chain(it)));
 
-    match compare_figure(states, amount, &format!("only the numbers of {things}, because a node is older")) {
-        Comparison::Equal(_) if has_chains => {
+    match compare_figure(states, amount, &format!("the numbers of {things}")) {
+        Comparison::Equal(_) => {
             compare_figure(states, head, &format!("the hash chains of all {things} written"))
         }
         amounts => amounts,

@@ -76,11 +76,7 @@ pub(super) async fn run(supervisor: Supervisor, slot: Slot) {
         let done = match todo {
             Todo::Link(way, rule) => admin.set_link(way.to.get(), rule).await,
             Todo::Clock(wall_ms) => admin.set_clock(wall_ms).await,
-            Todo::Disk(rule) => admin.set_disk(rule).await.map(|takes_it| {
-                if !takes_it {
-                    log(&format!("{slot} runs a release without faults of the disk"));
-                }
-            }),
+            Todo::Disk(rule) => admin.set_disk(rule).await,
         };
         match done {
             Ok(()) => {

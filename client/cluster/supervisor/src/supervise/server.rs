@@ -202,7 +202,6 @@ impl Supervisor {
                 return Ok(Answer::Done(self.make(text, (ways, rule), clocks).await));
             }
             Ask::Disk { text, nodes, rule } => {
-                self.need_disk_faults(&nodes).await?;
                 return Ok(Answer::Done(self.make(text, faults::of_disks(&nodes, rule), Vec::new()).await));
             }
             Ask::Aim { text, aim } => return self.aim(text, aim).await,
@@ -221,21 +220,6 @@ impl Supervisor {
         if self.read().units[slot].process.is_some() {
             self.event(name, Some(slot), Vec::new());
         }
-    }
-
-    /// Fails if one of these nodes runs a release that can't have a fault of its disk.
-    async fn need_disk_faults(&self, nodes: &[Slot]) -> Res<()> {
-        for slot in nodes {
-            let admin = self.read().contacts[slot.at()].admin.clone();
-            let standing = faults::disk(&self.read().faults, *slot);
-            if let Some(admin) = admin
-                && admin.set_disk(standing).await == Ok(false)
-            {
-                let what = format!("the disk of {slot} can't be made full or slow");
-                return Err(Fail::state(what, "the node runs an older release").next("plait rotate --help"));
-            }
-        }
-        Ok(())
     }
 
     pub(super) async fn make(

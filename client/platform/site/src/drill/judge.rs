@@ -5,7 +5,6 @@
 use super::crowd::{Method, Record, Visit};
 use super::{Drill, Made, goal, is_silent};
 use plait_control::text::counted;
-use plait_trial::preset::drill::Deed;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,9 +23,7 @@ pub struct Stored {
 #[derive(Debug, Default, Clone, PartialEq, Serialize)]
 pub struct Row {
     pub target: String,
-    /// The fault as scripts know it, and as a sentence has it.
-    fault: &'static str,
-    #[serde(skip)]
+    #[serde(rename = "fault")]
     pub was: &'static str,
     pub requests: usize,
     pub failed_pages: usize,
@@ -128,7 +125,6 @@ pub(super) fn judge(record: &Record, made: &[Made], stored: Option<&Stored>, sca
         }
     };
     Drill {
-        valid: findings.is_empty(),
         sentence,
         findings,
         faults: rows,
@@ -142,13 +138,7 @@ pub(super) fn judge(record: &Record, made: &[Made], stored: Option<&Stored>, sca
 
 impl Row {
     fn of(made: &Made) -> Row {
-        let fault = match made.deed {
-            Deed::Kill => "kill",
-            Deed::Stop => "stop",
-            Deed::Cut => "cut",
-            Deed::Pause => "freeze",
-        };
-        Row { target: made.target.clone(), fault, was: made.deed.words(), ..Row::default() }
+        Row { target: made.target.clone(), was: made.deed.words(), ..Row::default() }
     }
 
     /// The story of the fault, for the report.
@@ -173,6 +163,7 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use plait_trial::preset::drill::Deed;
     use std::time::Duration;
 
     /// A kill at 10 s, and a pause at 20 s. Each visit is its method, its start, whether it failed, and its order.
@@ -213,7 +204,7 @@ mod tests {
         let visits = [(9, "hidden"), (12, ""), (21, "hidden"), (22, "hidden")];
         let drill = judged(&visits.map(|(from, what)| (Method::Get, from, false, what)), [&[]; 3]);
         let counts: Vec<usize> = drill.faults.iter().map(|row| row.hidden_errors).collect();
-        assert_eq!((drill.valid, drill.hidden_errors, counts), (true, 3, vec![1, 2]));
+        assert_eq!((drill.findings.is_empty(), drill.hidden_errors, counts), (true, 3, vec![1, 2]));
     }
 
     #[test]

@@ -55,15 +55,6 @@ impl Deed {
         }
     }
 
-    /// The value of the JSON field `done`, which programs may match.
-    fn in_json(self) -> &'static str {
-        match self {
-            Deed::Stop => "stopped in order",
-            Deed::Pause => "frozen",
-            Deed::Kill | Deed::Cut => self.words(),
-        }
-    }
-
     /// `None` for the cut of a unit, which has no links.
     pub fn to(self, target: Target) -> Option<Fault> {
         Some(match (self, target) {
@@ -102,7 +93,8 @@ pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(End
     operation::run(ctx, Title::new("drill"), check(ctx), async |run: &Run<'_>, ()| {
         load.prepare(ctx, &load.servers, load.deadline).await?;
         load.read(ctx, &door, None, CHECK_MAX).await?.map_err(|why| {
-            Fail::usage("the orders can't be read", why).next(format!("try that query with: {}", ctx.command("sql")))
+            Fail::usage("the orders can't be read", why)
+                .next(format!("try that query with: {}", ctx.command("sql")))
         })?;
         let trial = Trial::begin(ctx, Setup { name: "drill", processes: 1, ..Setup::default() })?;
         let (book, mut noticed) = (Book::default(), Vec::new());
@@ -130,14 +122,20 @@ pub async fn drill(ctx: &Context, deeds: &[Deed], own: Option<&Own>) -> Res<(End
         trial.ledger.close();
         let read = load.read(ctx, &door, Some((&trial.ledger, 0)), BACK_MAX).await?;
         let tally = trial.ledger.tally(ALL);
-        let kept = format!("each of the {} acknowledged orders is stored, and no refused order was stored", count(tally.yes));
-        let unread = format!("{} orders were acknowledged; without --orders, nothing checks that they are stored", count(tally.yes));
-        let mut verdict = Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
+        let kept = format!(
+            "each of the {} acknowledged orders is stored, and no refused order was stored",
+            count(tally.yes)
+        );
+        let unread = format!(
+            "{} orders were acknowledged; without --orders, nothing checks that they are stored",
+            count(tally.yes)
+        );
+        let mut verdict =
+            Verdict { kept, doubts: Vec::from_iter((!is_checked).then_some(unread)), violations: Vec::new() };
         let found = if is_checked { verdict.compare(&book, load.label, read) } else { Compared::default() };
         let own = json!({
-            "drills": noticed, "confirmed": tally.yes, "without_answer": tally.unknown, "unknown_done": is_checked.then_some(found.unknown_done),
+            "drills": noticed, "unknown_done": is_checked.then_some(found.unknown_done),
             "orders_checked": is_checked, "lost_orders": found.lost, "doubled_orders": found.doubled,
-            "there": tally.yes - found.lost + found.done_but_refused, "sound": verdict.code().is_none(),
         });
         Ok((trial.finish(SCHEMA, verdict, own)?, noticed))
     })
@@ -198,7 +196,7 @@ async fn one(run: &Run<'_>, trial: &Trial, (id, of): (u32, usize), deed: Deed) -
         step.gives(&format!("orders waited {}", text::span(wait)));
         Ok(Noticed {
             deed,
-            done: deed.in_json(),
+            done: deed.words(),
             node,
             wait_s: wait.as_secs_f64(),
             connections_lost: after.connections_lost - before.connections_lost,

@@ -115,7 +115,7 @@ verdict.violations.extend(first.map(|first| format!("{} of {reads} reads were wr
         let done = held.seen.first().and_then(|(_, seen)| audit.borrow().done(seen));
         step.done("");
         let own = json!({
-            "clients": clients, "unknown_done": done, "unknown_present": done,
+            "clients": clients, "unknown_done": done,
             "unknown_absent": done.map(|done| tally.unknown.saturating_sub(done)),
             // Number of transactions that were committed, with or without an answer.
             "ledger_rows": done.map(|done| tally.yes + done),

@@ -8,7 +8,7 @@ use crate::context::Context;
 use crate::exposure::{self, Exposure, LISTEN_ADDRESS};
 use crate::fail::{Fail, Res};
 use crate::home::Place;
-use crate::ops::{config, init, owner};
+use crate::ops::{config, owner};
 use crate::real::Service;
 use crate::real::choice::Choice;
 use crate::service::resp;
@@ -48,7 +48,6 @@ impl Changes<'_> {
     pub fn of(options: &Options) -> Res<Changes<'_>> {
         let mut set = options.set.clone();
         let choice = Choice::take(&mut set)?;
-        set.retain(|flag| !flag.starts_with("owner="));
         // A retired setting is off already. `read_flags` refuses to turn it on.
         set.retain(|flag| retired::named(flag).is_none() || retired::turned_on(flag).is_some());
         set.extend(options.timing_scale.map(|scale| format!("timing_scale={scale}")));
@@ -166,7 +165,11 @@ impl Changes<'_> {
         self.choice.apply(ctx, cluster, &lasting)?;
 
         let mut once = self.options.once.clone();
-        let consecutive_ids = init::take_flag(place, &mut once);
+        let consecutive_ids = self.options.has_consecutive_ids.then(|| Setting {
+            key: "sql.consecutive_ids".to_owned(),
+            value: true.into(),
+            origin: cluster::Origin::Flag,
+        });
         if is_running {
             // The nodes may have settings from the environment of another shell, or from the options of a container.
             let is_lacking = |flag: &String| {

@@ -1,4 +1,4 @@
-//! The commands and options of the SQL benchmarks. `plait-bench` parses them, and adds its other commands.
+//! The commands and options of the SQL benchmarks.
 
 use clap::{Args, Subcommand, ValueEnum};
 use plait_control::faults;
