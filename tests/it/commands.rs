@@ -10,14 +10,22 @@ const HEAD: &str = "# Commands
 This page is generated from the help of the programs. `plait help COMMAND` shows the same, and explains the values.
 An option that subcommands share is listed once, with the command above them.
 
-A fault has one name. These other names work too: `freeze` for `pause`, `wake` for `resume`, `unplug` and `crash` for
-`power-off`, `partition` for `cut`, and `lossy` for `drop`.
+The commands that make and undo faults have one grammar, in the shell, in scenarios, labs and the playground, and for the console's
+buttons. So do `status`, `explain`, `sql`, `cache`, `files`, `load` and `probe`. A place that can't run one of them refuses it by name.
 
-The commands for faults (except `wipe`), and `start`, `sql`, `logs`, `events` and `wait`, take `leader` or `follower` in
-place of a node. `follower` is the first of the two other nodes, and `followers` means both.
+| for | you can also write |
+|---|---|
+| a node | its number, or its role now: `leader` or `primary`, `follower` or `replica` (the first of the two others), `followers` or `replicas` (both) |
+| `pause`, `resume` | `freeze`, `wake` |
+| `power-off`, `cut`, `drop` | `unplug` or `crash`, `partition` or `isolate`, `lossy` |
+| `slow n2 --delay 200ms` | `slow n2 200ms`, and likewise for `drop`, `throttle` and `slow-disk` |
+| `heal --all` | `heal all`, `mend` |
+| `failover cache --to n2` | `lead n2` |
+| `status`, `sql`, `cache` | `health`, `mysql` or `mariadb`, `redis-cli` |
+| `sql n2`, `cache n2`, `files n2` | `--node n2` in place of `n2` |
 
-`kill`, `stop`, `pause`, `resume`, `start` and `power-off` take several nodes, and go on if one of them is refused. With
-`--json` they then print one document, whose list `results` has an entry for each step.
+`kill`, `stop`, `pause`, `resume`, `start`, `restart` and `power-off` take several nodes. In a shell they go on if one of them is refused.
+With `--json` they then print one document, whose list `results` has an entry for each step.
 ";
 
 /// The commands that a help text lists under any heading, each with its line.
@@ -52,7 +60,11 @@ fn own_lines(part: &str, parent: &str) -> Option<String> {
 /// Adds the section of a command, and those of its subcommands.
 fn describe(words: &[&str], parent: &str, page: &mut String) {
     let mut plait = Command::new(binary("plait"));
-    plait.args(words).arg("-h").env_clear().env("PLAIT_HOME", "/");
+    plait
+        .args(words)
+        .args(if words.is_empty() { &["help", "--all"][..] } else { &["-h"] })
+        .env_clear()
+        .env("PLAIT_HOME", "/");
     let help = run(&mut plait, Duration::from_secs(30)).ok().out;
     let help = help.replace("Usage: plait-", "Usage: plait ");
 

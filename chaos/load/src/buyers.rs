@@ -27,9 +27,6 @@ use crate::client::Network;
 use crate::tasks::{Tasks, until, within};
 use std::time::Duration;
 
-/// Visits a second, unless the user names a rate, and the highest rate.
-pub const RATE: u32 = 20;
-pub const RATE_MAX: u32 = 500;
 /// Number of product pages. The site's shop has as many.
 pub const PRODUCTS: u64 = 12;
 /// One in this many visits goes on to a cart and an order.

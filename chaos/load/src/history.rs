@@ -4,7 +4,7 @@
 //! process number is never used again. The client continues with a new process number: the old number plus
 //! the number of clients.
 
-use crate::outcome::Outcome;
+use crate::Outcome;
 use crate::run::{Cause, End};
 use crate::txn::Txn;
 use serde_json::{Map, Value, json};

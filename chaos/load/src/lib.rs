@@ -19,24 +19,22 @@ mod history;
 mod keys;
 mod micro;
 pub mod orders;
-mod outcome;
 pub mod probes;
 mod run;
 mod settings;
-mod span;
 pub mod tasks;
 mod txn;
 mod workload;
 
 pub use audit::Audit;
 pub use history::{Counts, History};
-pub use outcome::{Answer, Commit, OUTCOME_UNKNOWN, Outcome};
 pub use plait_base::{Draws, Slot};
+pub use plait_words::faults::span;
+pub use plait_words::outcome::{Answer, Commit, Got, OUTCOME_UNKNOWN, Outcome, Rows, Service};
 pub use run::{Cause, End, Next, Run, Session};
 pub use settings::{Choice, Isolation, Lock, Settings};
-pub use span::span;
-pub use txn::{Begin, Do, Got, Rows, Script, Txn};
-pub use workload::{CACHE_NAMES, FILES_NAMES, NAMES, Service, UnknownWorkload, Workload, make};
+pub use txn::{Begin, Do, Script, Txn};
+pub use workload::{CACHE_NAMES, FILES_NAMES, NAMES, UnknownWorkload, Workload, make};
 
 #[cfg(test)]
 mod tests;

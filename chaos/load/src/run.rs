@@ -7,9 +7,9 @@
 //!                                           └─ refused ─▶ ROLLBACK ─▶ no
 //! ```
 
-use crate::outcome::{Answer, Commit, Outcome};
 use crate::settings::Isolation;
 use crate::txn::{Begin, Do, Got, Txn};
+use crate::{Answer, Commit, Outcome};
 use serde_json::Value;
 
 /// State of a connection between two transactions. Each new connection needs a new state.

@@ -1,20 +1,8 @@
 //! One transaction: its statements, and its value in a history.
 
 use crate::settings::Isolation;
+pub(crate) use plait_words::outcome::{Got, Rows};
 use serde_json::Value;
-
-/// Rows as the text protocol sends them. `None` is NULL.
-pub type Rows = Vec<Vec<Option<String>>>;
-
-/// The result of a statement.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Got {
-    pub rows: Rows,
-    /// Number of rows that the statement changed.
-    pub affected: u64,
-    /// The generated id, or 0 if no id was generated.
-    pub insert_id: u64,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Begin {

@@ -3,14 +3,10 @@
 mod dispatch;
 mod help;
 mod hints;
-mod journal;
-mod lines;
-mod load;
-mod typed;
+pub(crate) mod journal;
 mod up;
-mod usage;
+pub(crate) mod usage;
 
-pub use load::{LoadArgs, LoadVerb};
 pub use up::UpArgs;
 pub(crate) use up::{INIT_IDS, RealArgs};
 
@@ -18,13 +14,15 @@ use crate::say::{Color, Progress, Say};
 use crate::verb;
 use clap::error::ErrorKind;
 use clap::{Args, CommandFactory, Parser, Subcommand};
+use journal::Journal;
 use plait_control::context::Context;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::faults;
 use plait_control::home::{self, Place};
-use plait_control::ops::fault;
 use plait_control::slot::Slot;
 use plait_control::supervise::Birth;
+use plait_words::command::usage::without_help;
+use plait_words::command::{Change, FilesVerb, Named, Request, Simulated};
 use rustix::fs::Mode;
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -33,15 +31,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use usage::explain;
 
-/// Starts three nodes with a replicated SQL database, cache and files on this machine, for you to use and to break.
+/// Three nodes with a replicated SQL database, cache and files, to use and to break.
 #[derive(Debug, Parser)]
 #[command(name = "plait", version, max_term_width = 100)]
-#[command(
-    after_help = "Begin with `plait up`, then `plait status`, `plait kill n2`, `plait explain`, `plait start n2`.\n\
-    Exit codes: 0 done or valid, 1 invalid, 2 usage, 3 unknown, 4 timed out, 5 environment unfit, 6 wrong state, \
-    7 refused as unsafe, 70 a defect of Plait, 130 interrupted.\n\
-    A page such as docs/README.md is in Plait's checkout, or below share/doc/plait where Plait is installed."
-)]
+#[command(after_help = help::ENDING)]
 pub struct Cli {
     #[command(flatten)]
     pub global: Global,
@@ -82,7 +75,13 @@ pub struct Global {
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// Create and start the cluster, or start those of its nodes that don't run
+    #[command(flatten)]
+    Change(Change),
+    #[command(flatten)]
+    Request(Request),
+    #[command(flatten)]
+    Simulated(Simulated),
+    /// Create and start the cluster, or start its stopped nodes
     Up(UpArgs),
     /// Stop the cluster, whatever state it is in
     Down {
@@ -93,16 +92,6 @@ pub enum Verb {
     /// List the clusters
     #[command(alias = "list")]
     Ls,
-    /// Show whether the cluster serves, and the state of each node
-    #[command(alias = "health")]
-    Status {
-        /// Repeat until Ctrl-C
-        #[arg(long, short)]
-        watch: bool,
-        /// Pause between two updates
-        #[arg(long, value_name = "SPAN", value_parser = faults::span, default_value = "1s")]
-        every: Duration,
-    },
     /// Run a web application on the cluster, behind real web servers, balancers and a CDN
     #[command(subcommand)]
     Site(verb::site::SiteVerb),
@@ -119,143 +108,6 @@ pub enum Verb {
     Console(verb::console::ConsoleArgs),
     /// Learn by doing, on a cluster of its own: plait lab ls, plait lab 1
     Lab(verb::lab::LabArgs),
-    /// Run SQL: plait sql "SELECT 1", plait sql n2 dump.sql, or a prompt
-    #[command(aliases = ["mysql", "mariadb"], override_usage = "plait sql [OPTIONS] [NODE] [STATEMENTS | FILE]")]
-    Sql(SqlArgs),
-    /// Run a command of the cache: plait cache GET a, or on one node's copy: plait cache n2 GET a
-    #[command(alias = "redis-cli")]
-    Cache {
-        /// A node, `leader` or `follower` (--via NODE: the primary that it knows), a database (-n NUMBER) and a command, all optional; or --reset-login
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
-        words: Vec<String>,
-    },
-    /// Make another node the primary of the cache; the real Redis may lose writes
-    Failover {
-        service: verb::failover::Service,
-        /// The node that is to become the primary, and the leader [default: the one with the longest log]
-        #[arg(long, value_name = "NODE")]
-        to: Option<Slot>,
-    },
-    /// List, read and change the shared files
-    Files {
-        /// Ask this node, `leader` or `follower`, as `plait files n2 ls` does [default: the first one that serves]
-        #[arg(long)]
-        node: Option<Slot>,
-        #[command(subcommand)]
-        verb: verb::files::FilesVerb,
-    },
-    /// End nodes or units of the site at once (SIGKILL): n2, leader, n1 n2, n2/php
-    Kill {
-        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
-        node: Slot,
-    },
-    /// Start a node or a unit
-    #[command(alias = "restart")]
-    Start {
-        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
-        node: Slot,
-        /// Don't wait until it serves
-        #[arg(long)]
-        no_wait: bool,
-        /// Move its files aside first; the two other nodes send it all data
-        #[arg(long)]
-        refill: bool,
-    },
-    /// Shut a node or a unit down cleanly (SIGTERM)
-    Stop {
-        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
-        node: Slot,
-    },
-    /// Halt a node or a unit without ending it (SIGSTOP)
-    #[command(alias = "freeze")]
-    Pause {
-        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
-        node: Slot,
-    },
-    /// Continue a paused node or unit (SIGCONT)
-    #[command(alias = "wake")]
-    Resume {
-        /// Nodes or units of the site, one or several: n2, leader, follower, all, n2/php, lb1
-        node: Slot,
-    },
-    /// Partition the network: n1 or leader isolates a node, 'n1>n3' cuts one way
-    #[command(aliases = ["partition", "isolate"])]
-    Cut {
-        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
-        links: String,
-    },
-    /// Delay everything on a link: n1-n2 --delay 80ms --jitter 20ms
-    Slow {
-        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
-        links: String,
-        /// Delay of each frame, as in 80ms
-        #[arg(long, value_parser = faults::span, default_value = fault::DELAY)]
-        delay: Duration,
-        /// Largest random addition to the delay
-        #[arg(long, value_parser = faults::span, default_value = "0ms")]
-        jitter: Duration,
-    },
-    /// Lose a share of the frames on a link: 'n1>n3' --loss 5%
-    #[command(alias = "lossy")]
-    Drop {
-        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
-        links: String,
-        /// Share of the frames that is lost, as in 5%
-        #[arg(long, value_parser = faults::per_mille, default_value = fault::LOSS)]
-        loss: u32,
-    },
-    /// Limit the rate of a link: n1-n2 --rate 1mbit
-    Throttle {
-        /// n1 for all its links, n1-n2 for both ways, 'n1>n2' for one way, 'n1|n2,n3' for groups
-        links: String,
-        /// Highest rate, as in 1mbit
-        #[arg(long, value_parser = faults::rate, default_value = fault::RATE)]
-        rate: u64,
-    },
-    /// Shift a node's wall clock: n2 +1h (leases use another clock)
-    Clock {
-        /// One node or several: n2, or n2,n3
-        nodes: faults::Nodes,
-        /// The shift, as in +1h or -30s
-        #[arg(value_parser = faults::signed_span, allow_hyphen_values = true, default_value = fault::SHIFT)]
-        by: i64,
-    },
-    #[command(flatten)]
-    Disk(verb::fault::DiskVerb),
-    /// Undo faults of links, clocks, disks and requests; with --all, also kills and pauses
-    Heal {
-        /// A fault as `status` lists it, as in f1, or a node, which is also started [default: each listed fault]
-        id: Option<String>,
-        /// Also start and resume all nodes and units, and wait until they serve
-        #[arg(long, conflicts_with = "id")]
-        all: bool,
-    },
-    /// Cut the power of nodes; writes that were not synced are lost
-    #[command(aliases = ["unplug", "crash"])]
-    PowerOff {
-        /// One node or several, or `all` (also written `site`) for all at one instant
-        target: String,
-        /// Wait for the next SQL commit, and cut the power before its client has the answer
-        #[arg(long)]
-        before_answer: bool,
-    },
-    /// Simulate lost disks on nodes that don't run; their files are moved aside
-    Wipe {
-        /// One node or several: n2, or n2,n3
-        nodes: faults::Nodes,
-        /// Confirm that this may lose acknowledged writes
-        #[arg(long)]
-        i_accept_data_loss: bool,
-    },
-    /// Recover from one node when the data of the two others is lost for good
-    Bootstrap {
-        /// The node whose data is kept
-        #[arg(long)]
-        node: Option<Slot>,
-        /// Confirm that writes which only the lost nodes had are gone
-        #[arg(long)]
-        i_accept_data_loss: bool,
-    },
     /// Show the nodes' own logs
     Logs {
         /// A node, `supervise` or `console` [default: all]
@@ -270,7 +122,7 @@ pub enum Verb {
     /// Show events: commands of users, faults, elections, leases
     Events {
         /// One node only
-        node: Option<Slot>,
+        node: Option<Named<Slot>>,
         /// Show only events from the last SPAN, for example 10m
         #[arg(long, value_name = "SPAN", value_parser = faults::span)]
         since: Option<Duration>,
@@ -281,23 +133,8 @@ pub enum Verb {
         #[arg(long, short)]
         follow: bool,
     },
-    /// Explain what each fault did, what clients noticed, and why that is safe
-    Explain {
-        /// Only faults from the last SPAN, for example 10m
-        #[arg(long, value_name = "SPAN", value_parser = faults::span)]
-        since: Option<Duration>,
-        /// Number of faults to explain, the newest ones
-        #[arg(long, short = 'n', default_value_t = 3)]
-        faults: usize,
-    },
     /// Wait until the cluster is in a state
-    Wait {
-        /// The state
-        #[arg(long = "for", value_enum, default_value = "ready")]
-        what: verb::wait::What,
-        /// One node only
-        node: Option<Slot>,
-    },
+    Wait(verb::wait::WaitArgs),
     /// Do a rolling restart, with a new size or new settings, while the cluster serves
     #[command(alias = "rolling-restart")]
     Rotate(verb::rotate::RotateArgs),
@@ -323,12 +160,6 @@ pub enum Verb {
     OwnTests(verb::own_tests::OwnTestsVerb),
     /// Run one trial on Plait's services and on the real ones, and show both
     Compare(verb::compare::CompareArgs),
-    /// Run a workload that checks itself
-    #[command(subcommand)]
-    Load(LoadVerb),
-    /// Measure one guarantee: stale reads, lost updates, or lost writes of the cache
-    #[command(subcommand)]
-    Probe(verb::probe::ProbeVerb),
     /// List, follow or cancel long jobs
     Jobs {
         #[command(subcommand)]
@@ -343,7 +174,7 @@ pub enum Verb {
     /// Step through a simulated cluster in your browser
     #[command(alias = "playground")]
     Play(verb::play::Args),
-    /// Run your own transactions and faults from a file, or explore their interleavings
+    /// Run transactions and faults from a file, or explore their orders
     Test(Box<verb::test::Args>),
     /// Run the deterministic simulator (plait-chaos)
     #[command(disable_help_flag = true)]
@@ -358,9 +189,6 @@ pub enum Verb {
     /// Write the manual pages into a directory
     #[command(hide = true)]
     ManualPages { dir: std::path::PathBuf },
-    /// Kill, stop, pause, resume or start one unit of the site
-    #[command(hide = true)]
-    Unit(verb::unit::UnitArgs),
     /// Undo a long operation whose command was killed, or wait until that is done
     UndoOperation {
         /// Be the background process of an operation that runs
@@ -382,30 +210,21 @@ pub enum Verb {
 impl Verb {
     /// True if the command may read the terminal, wait for news, or let another program write. No clock is shown then.
     fn owns_the_terminal(&self) -> bool {
-        use verb::{files::FilesVerb, site::SiteVerb};
+        use verb::site::SiteVerb;
         match self {
-            Verb::Status { watch, .. } => *watch,
+            Verb::Request(Request::Status { watch, .. }) => *watch,
             Verb::Logs { follow, .. } | Verb::Events { follow, .. } => *follow,
-            Verb::Files { verb, .. } => {
-                matches!(verb, FilesVerb::Cat { .. } | FilesVerb::Put { .. } | FilesVerb::Get { .. })
+            Verb::Request(Request::Files(args)) => {
+                matches!(args.verb, FilesVerb::Cat { .. } | FilesVerb::Put { .. } | FilesVerb::Get { .. })
             }
             Verb::Site(verb) => {
                 matches!(verb, SiteVerb::Exec { .. } | SiteVerb::Logs { .. } | SiteVerb::Cron { .. })
             }
-            Verb::Sql(_) | Verb::Cache { .. } | Verb::Console(_) | Verb::Lab(_) => true,
+            Verb::Request(Request::Sql(_) | Request::Cache(_)) | Verb::Console(_) | Verb::Lab(_) => true,
             Verb::OwnTests(verb) => verb.is_run(),
             _ => false,
         }
     }
-}
-
-#[derive(Debug, Args)]
-pub struct SqlArgs {
-    /// A node, `leader` or `follower`; also written --node NODE [default: the proxy]
-    pub node: Option<Slot>,
-    /// Run these statements and end
-    #[arg(short, long, value_name = "SQL")]
-    pub execute: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]
@@ -445,6 +264,17 @@ impl Ctx {
         Ctx { place, data_dir: self.data_dir.clone(), ..*self }
     }
 
+    /// The same context for one of several steps that share a JSON document.
+    pub(crate) fn as_part(&self) -> Ctx {
+        Ctx { say: self.say.as_part(), ..self.at(self.place.clone()) }
+    }
+
+    /// The node that has this name or role now.
+    pub(crate) async fn node(&self, named: Option<&Named<Slot>>) -> Res<Option<Slot>> {
+        let Some(named) = named else { return Ok(None) };
+        plait_control::ops::execute::node_of(&self.control(), named).await.map(Some)
+    }
+
     /// The context in which operations run for this command.
     pub fn control(&self) -> Context {
         let mut context = Context::new(self.place.clone(), self.data_dir.as_deref());
@@ -456,13 +286,6 @@ impl Ctx {
     pub fn patience(&self, default: Duration) -> Duration {
         self.timeout.unwrap_or(default)
     }
-}
-
-/// Makes the parser report a missing subcommand or argument, instead of showing the whole help text.
-fn without_help(command: clap::Command) -> clap::Command {
-    let names: Vec<String> = command.get_subcommands().map(|verb| verb.get_name().to_owned()).collect();
-    let command = command.arg_required_else_help(false);
-    names.into_iter().fold(command, |command, name| command.mut_subcommand(name, without_help))
 }
 
 fn strictly<C: Parser>(grammar: &clap::Command, words: &[OsString]) -> Result<C, clap::Error> {
@@ -524,10 +347,6 @@ pub fn finish(say: Say, outcome: Res<ExitCode>) -> ExitCode {
 
 /// Runs a subcommand to completion.
 pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
-    complete(verb)
-}
-
-fn complete<T>(verb: impl Future<Output = Res<T>>) -> Res<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|e| Fail::unfit("can't start", e.to_string()))?;
     let code = runtime.block_on(verb);
@@ -539,16 +358,47 @@ fn complete<T>(verb: impl Future<Output = Res<T>>) -> Res<T> {
 /// Runs `plait`. The exit codes are listed in its help.
 pub fn main() -> ExitCode {
     exit_on_panic();
-    crate::say::exit_code(lines::main().unwrap_or_else(|code| code))
+    let (words, grammar): (Vec<OsString>, _) = (std::env::args_os().collect(), help::grammar());
+    if journal::words(&words) == ["help", "--all"] {
+        crate::say::print_line(help::all().trim_end());
+        return crate::say::exit_code(ExitCode::SUCCESS);
+    }
+
+    let code = parse_line(&grammar, words).map(|(cli, words)| {
+        let say = cli.global.say();
+        finish(say, run(cli, &grammar, journal::words(&words)))
+    });
+    crate::say::exit_code(code.unwrap_or_else(|code| code))
 }
 
-fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCode> {
-    let ctx = Ctx { say, ..cli.global.ctx()? };
-    if ctx.place.is_attached()
-        && let Some((_, command)) = typed::verb(&words, &Cli::command())
-    {
-        verb::attach::permit(&ctx, command.get_name())?;
+/// Parses the words of `plait`. Those behind the trial of `compare` are another command line, but may have its own options.
+fn parse_line(grammar: &clap::Command, mut words: Vec<OsString>) -> Result<(Cli, Vec<OsString>), ExitCode> {
+    let mut cli: Cli = parse_words(grammar, &words)?;
+    if let Verb::Compare(args) = &cli.verb {
+        args.take_options_from_trial(&mut words, grammar);
+        cli = parse_words(grammar, &words)?;
     }
+    Ok((cli, words))
+}
+
+/// True for `status`, and the commands that change data, or make or undo a fault.
+fn may_be_meant_for_a_lab(verb: &Verb, name: &str) -> bool {
+    let others = "aim status down sql cache files backup site load probe drill sweep rotate";
+    matches!(verb, Verb::Change(_)) || others.split(' ').any(|other| other == name)
+}
+
+/// `typed` has the words of the command line, without the program and the global options.
+fn run(cli: Cli, grammar: &clap::Command, typed: Vec<String>) -> Res<ExitCode> {
+    let ctx = cli.global.ctx()?;
+    let name =
+        typed.first().and_then(|word| grammar.find_subcommand(word)).map_or("", clap::Command::get_name);
+    if may_be_meant_for_a_lab(&cli.verb, name) {
+        verb::lab::mention(&ctx, &typed);
+    }
+    if ctx.place.is_attached() {
+        verb::attach::permit(&ctx, name)?;
+    }
+
     let is_run = matches!(&cli.verb, Verb::OwnTests(verb) if verb.is_run());
     if !is_run && !matches!(cli.verb, Verb::Chaos { .. } | Verb::Test(_) | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.
@@ -587,18 +437,18 @@ fn run(lines::Line { cli, words, script }: lines::Line, say: Say) -> Res<ExitCod
     );
     let is_recorded =
         ctx.place.lab().exists() && !is_unit && !matches!(cli.verb, Verb::Lab(_) | Verb::Console(_));
-    let began_us = plait_control::events::now_us();
-    let _clock = if cli.verb.owns_the_terminal() { None } else { say.clock() };
-    let outcome = match (cli.verb, script) {
-        (Verb::Sql(args), Some(file)) => {
-            complete(verb::sql::run_file(&ctx, &args, &file)).map(|()| ExitCode::SUCCESS)
+    let journal = Journal { place: is_recorded.then(|| ctx.place.clone()), typed };
+    let _clock = if cli.verb.owns_the_terminal() { None } else { ctx.say.clock() };
+    block_on(async {
+        match cli.verb {
+            Verb::Change(change) => verb::change::run(&ctx, &change, &journal).await,
+            Verb::Request(request) => dispatch::request(&ctx, &request, &journal).await,
+            Verb::Simulated(command) => {
+                Err(plait_words::command::cannot("a real cluster", name, command.home()).next("run it there"))
+            }
+            other => journal.record(journal.typed.clone(), dispatch::verb(&ctx, other)).await,
         }
-        (other, _) => block_on(dispatch::verb(&ctx, other)),
-    };
-    if is_recorded {
-        journal::note(&ctx.place, &words, began_us, &outcome);
-    }
-    outcome
+    })
 }
 
 #[cfg(test)]

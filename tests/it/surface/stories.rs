@@ -34,7 +34,7 @@ pub const TOOLS: Story = Story {
         probe reads --rounds 2, probe cashiers --tries 2, probe cache --for 1s, load shop --for 1s, \
         load buyers --for 2s, \
         load shop --for 1s --detach, jobs wait, load shop --for 10m --detach, jobs ls, jobs cancel, jobs wait, \
-        failover cache, slow-disk n3 --delay 1ms, heal, aim request-lost, heal, \
+        failover cache, restart n3, slow-disk n3 --delay 1ms, heal, aim request-lost, heal, \
         chaos live --for 1s --faults none --out live, chaos check live/history.jsonl --workload bank, \
         debug checkpoint n1, kill n2 n3, full-disk n3, heal, down, wipe n2,n3 --i-accept-data-loss, \
         bootstrap --node n1 --i-accept-data-loss, hosts 127.0.0.1 127.0.0.2 127.0.0.3, hosts --update plait-hosts",

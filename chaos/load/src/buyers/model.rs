@@ -14,43 +14,18 @@ use crate::client::Network;
 use crate::tasks::{Tasks, first, until};
 use crate::{Outcome, Slot};
 use health::Health;
+pub use plait_words::unit::{MODELLED as UNITS, UnitState};
 use serde::Serialize;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The units that can fail apart from their node. They have the names of the real site's units.
-pub const UNITS: [&str; 10] =
-    ["cdn1", "cdn2", "lb1", "lb2", "n1/gateway", "n1/php", "n2/gateway", "n2/php", "n3/gateway", "n3/php"];
 /// A level tries this many copies for one request.
 const ATTEMPTS_MAX: usize = 4;
 /// The CDN keeps a page this long. It serves an older one only while the shop behind it fails.
 const PAGE_TTL: Duration = Duration::from_secs(30);
 /// The CDN's pause before it asks for a page once more, at a timing scale of 1.
 const CDN_RETRY_AFTER: Duration = Duration::from_millis(250);
-
-/// The later variants are worse for a request.
-#[derive(Debug, Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum UnitState {
-    #[default]
-    Running,
-    Paused,
-    /// It takes no new request, and finishes those that it has.
-    Stopped,
-    Killed,
-}
-
-impl UnitState {
-    pub fn word(self) -> &'static str {
-        match self {
-            UnitState::Running => "running",
-            UnitState::Paused => "paused",
-            UnitState::Stopped => "stopped",
-            UnitState::Killed => "killed",
-        }
-    }
-}
 
 /// Tells the model what a person has done to its parts.
 pub trait Units {

@@ -4,9 +4,9 @@
 //! with its own id, in the same transaction. The balances must match the sums of these rows.
 
 use super::{Workload, begin, recreate};
+use crate::Outcome;
 use crate::audit::Audit;
 use crate::micro::pairs;
-use crate::outcome::Outcome;
 use crate::run::End;
 use crate::settings::{Isolation, Lock, Settings};
 use crate::txn::{Begin, Do, Got, Rows, Script, Txn};

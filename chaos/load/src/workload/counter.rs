@@ -2,8 +2,8 @@
 //! and at most the sum of all attempted additions.
 
 use super::{Workload, begin, recreate};
+use crate::Outcome;
 use crate::audit::Audit;
-use crate::outcome::Outcome;
 use crate::run::End;
 use crate::settings::Settings;
 use crate::txn::{Begin, Do, Got, Script, Txn, number, one_cell};

@@ -11,6 +11,7 @@ mod register;
 mod set;
 mod skew;
 
+use crate::Service;
 use crate::audit::Audit;
 use crate::micro::{self, Micro, Table};
 use crate::settings::Settings;
@@ -43,14 +44,6 @@ pub trait Workload: Send {
     fn audit(&self) -> Option<Box<dyn Audit>> {
         None
     }
-}
-
-/// The service to which a workload sends its requests.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Service {
-    Sql,
-    Cache,
-    Files,
 }
 
 pub const CACHE_NAMES: [&str; 5] =

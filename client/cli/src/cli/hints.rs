@@ -2,7 +2,7 @@
 //!
 //! A hint says what its command does, because some of them remove data, and people follow advice without reading the help.
 
-use super::help::{FAULTS, GROUPS};
+use plait_words::fault::WORDS;
 
 /// Returns the advice for a refused line, given its words without the options. It is empty if there is none.
 pub(super) fn for_line(words: &[&str]) -> Vec<String> {
@@ -38,21 +38,10 @@ pub(super) fn for_line(words: &[&str]) -> Vec<String> {
         ["docs" | "manual", ..] => {
             lines(&["read docs/README.md, in Plait's checkout or below share/doc/plait"])
         }
-        ["help", "faults" | "fault"] => vec![format!("the faults are: {}", faults().join(", "))],
-        ["cut", one, others] => vec![format!("put both sides into one word: plait cut '{one}|{others}'")],
-        ["files", "write", ..] | ["files", _, "write", ..] => {
-            lines(&["write or replace a file: echo TEXT | plait files put - PATH"])
+        ["help", "faults" | "fault"] => vec![format!("the faults are: {}", WORDS.join(", "))],
+        ["env", rest @ ..] if !rest.is_empty() => {
+            vec![format!("for a project's environments: plait environment {}", rest.join(" "))]
         }
         _ => Vec::new(),
     }
-}
-
-/// The commands that inject a fault.
-fn faults() -> Vec<&'static str> {
-    let group =
-        GROUPS.iter().filter(|(title, _)| *title == FAULTS).flat_map(|(_, names)| names.iter().copied());
-    let injecting = group.filter(|name| !["resume", "heal"].contains(name));
-
-    // `kill` stands in the first group of the help.
-    std::iter::once("kill").chain(injecting).collect()
 }

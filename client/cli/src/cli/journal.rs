@@ -2,8 +2,10 @@
 
 use super::Cli;
 use clap::CommandFactory;
+use plait_control::events::now_us;
 use plait_control::fail::Res;
 use plait_control::home::Place;
+use plait_labs::journal::Entry;
 use std::ffi::OsString;
 use std::process::ExitCode;
 
@@ -20,22 +22,38 @@ pub(super) fn words(line: &[OsString]) -> Vec<String> {
             _ => {}
         }
     }
-    // Labs know `kill lb1` by the name that users type.
-    if words.first().is_some_and(|word| word == "unit") {
-        words.remove(0);
-    }
     words
 }
 
-pub(super) fn note(place: &Place, line: &[OsString], began_us: u64, outcome: &Res<ExitCode>) {
-    let (exit, result) = match outcome {
-        Ok(code) => (
-            (0..=u8::MAX).find(|n| ExitCode::from(*n) == *code).unwrap_or_default(),
-            crate::say::last_result(),
-        ),
-        Err(fail) => (fail.code as u8, fail.json()),
-    };
-    if let Err(error) = plait_labs::journal::add(place, words(line), began_us, exit, result) {
-        crate::say::tell(format_args!("this command is missing in the lab's journal: {error}"));
+pub(crate) struct Journal {
+    /// The cluster whose lab gets the entries. `None` if this command is not recorded.
+    pub place: Option<Place>,
+    /// See [`words`].
+    pub typed: Vec<String>,
+}
+
+impl Journal {
+    /// Runs a command, or one step of it, and records it in this spelling.
+    pub async fn record(
+        &self,
+        words: Vec<String>,
+        work: impl Future<Output = Res<ExitCode>>,
+    ) -> Res<ExitCode> {
+        let from_us = now_us();
+        let outcome = work.await;
+        let Some(place) = &self.place else { return outcome };
+
+        let (exit, result) = match &outcome {
+            Ok(code) => (
+                (0..=u8::MAX).find(|n| ExitCode::from(*n) == *code).unwrap_or_default(),
+                crate::say::last_result(),
+            ),
+            Err(fail) => (fail.code as u8, fail.json()),
+        };
+        let entry = Entry { words, typed: self.typed.clone(), from_us, to_us: now_us(), exit, result };
+        if let Err(error) = plait_labs::journal::add(place, entry) {
+            crate::say::tell(format_args!("this command is missing in the lab's journal: {error}"));
+        }
+        outcome
     }
 }

@@ -1,16 +1,16 @@
 //! Explains a wrong command line.
 
 use super::hints;
-use super::typed::operands;
 use clap::Command;
-use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::error::{ContextKind, ErrorKind};
 use plait_control::fail::{Fail, nearest};
 use plait_control::slot::Slot;
+use plait_words::command::usage::{context, describe};
 use std::ffi::OsString;
 
 /// Commands, options and values that stop something, or remove or replace data. People follow a suggestion without
 /// reading its help, so these are never suggested.
-const HARMFUL: &str = "kill stop pause power-off cut slow drop throttle clock wipe down bootstrap drill rotate deploy \
+const HARMFUL: &str = "kill stop restart pause power-off cut slow drop throttle clock wipe down bootstrap drill rotate deploy \
     full-disk slow-disk aim sweep failover promote sync restore prune reset solve cancel rm mv put \
     --wipe --refill --replace --i-accept-data-loss";
 
@@ -26,65 +26,98 @@ const GUESSES: [(&str, &str); 8] = [
     ("explore", "test --explore"),
 ];
 
+/// The error of an operand that stands where a subcommand may stand too, and is neither.
+#[derive(Debug)]
+pub(crate) struct NoSuchCommand;
+
+impl std::fmt::Display for NoSuchCommand {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("no command and no lab has this name")
+    }
+}
+
+impl std::error::Error for NoSuchCommand {}
+
+/// Positions of the words after `from` that are neither options nor the values of options.
+fn operands(words: &[OsString], from: usize, commands: &[&Command]) -> Vec<usize> {
+    let takes_value = |word: &str| {
+        let mut options = commands.iter().flat_map(|command| command.get_arguments());
+        options.any(|option| {
+            let is_long = word.strip_prefix("--").is_some_and(|long| option.get_long() == Some(long));
+            let is_short = !word.starts_with("--") && word.chars().next_back() == option.get_short();
+            (is_long || is_short) && option.get_action().takes_values()
+        })
+    };
+    let (mut found, mut rest) = (Vec::new(), from + 1..words.len());
+    while let Some(at) = rest.next() {
+        match &*words[at].to_string_lossy() {
+            "--" => found.extend(&mut rest),
+            word if !word.starts_with('-') => found.push(at),
+            word if takes_value(word) => drop(rest.next()),
+            _ => {}
+        }
+    }
+    found
+}
+
+/// The word that stands where a subcommand of `command` must stand, and is none.
+fn unknown_subcommand(error: &clap::Error, command: &Command) -> Option<String> {
+    let is_like_node = |word: &String| {
+        word.contains(|c: char| c.is_ascii_digit() || c == ',')
+            || word.starts_with("follower")
+            || word == "all"
+    };
+    match error.kind() {
+        ErrorKind::InvalidSubcommand => context(error, ContextKind::InvalidSubcommand).pop(),
+        // `lab` and `files` take an operand before their subcommand.
+        ErrorKind::ValueValidation
+            if command.has_subcommands()
+                && !context(error, ContextKind::InvalidArg).concat().starts_with('-') =>
+        {
+            context(error, ContextKind::InvalidValue).pop().filter(|word| !is_like_node(word))
+        }
+        _ => None,
+    }
+}
+
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.
 pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]) -> Fail {
-    // Errors from our own functions are already of type `Fail`.
-    if let Some(fail) = std::error::Error::source(error).and_then(|source| source.downcast_ref::<Fail>()) {
-        return fail.clone();
-    }
-    let context = |kind: ContextKind| -> Vec<String> {
-        match error.get(kind) {
-            Some(ContextValue::String(text)) => vec![text.clone()],
-            Some(ContextValue::Strings(list)) => list.clone(),
-            _ => Vec::new(),
-        }
-    };
-    if error.kind() == ErrorKind::MissingSubcommand {
-        let said = context(ContextKind::InvalidSubcommand).join(" ");
-        return match context(ContextKind::ValidSubcommand) {
-            known if said != "plait" => {
-                Fail::usage(format!("`{said}` needs one more word"), format!("one of {}", known.join(", ")))
-                    .next(format!("see what each does: {said} --help"))
-            }
-            _ => {
-                Fail::usage("no command was given", "plait starts, shows and breaks a cluster of three nodes")
-                    .next("begin with: plait up")
-                    .next("see all commands: plait --help")
-            }
-        };
-    }
-    let text = error.to_string();
-    let mut what = text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned();
-    if error.kind() == ErrorKind::MissingRequiredArgument {
-        what = format!("{} {}", what, context(ContextKind::InvalidArg).join(" "));
-    }
-    let usage = text.lines().find_map(|line| line.strip_prefix("Usage: "));
-    let valid = context(ContextKind::ValidValue);
-    let why = match (usage, std::error::Error::source(error)) {
-        (_, Some(source)) => {
-            what = what.trim_end_matches(&format!(": {source}")).to_owned();
-            source.to_string()
-        }
-        _ if !valid.is_empty() => format!("it must be one of {}", valid.join(", ")),
-        (Some(usage), None) => format!("usage: {usage}"),
-        (None, None) => "plait does not understand this command line".to_owned(),
-    };
     let (command, path) = innermost(grammar, words);
-    let see_help = format!("see the commands and options: {path} --help");
-    let hints = hints_for(words, &[grammar, command]);
-    if !hints.is_empty() {
-        return hints.into_iter().fold(Fail::usage(what, why), Fail::next).next(see_help);
+    let (mut fail, unknown) = (describe(error), unknown_subcommand(error, command));
+    if let Some(word) = &unknown {
+        fail =
+            Fail::usage(format!("unrecognized subcommand '{word}'"), format!("`{path}` has no such command"));
+    } else if !fail.next.is_empty() {
+        return fail;
+    } else if error.kind() == ErrorKind::MissingSubcommand && path == "plait" {
+        return Fail::usage(
+            "no command was given",
+            "plait starts, shows and breaks a cluster of three nodes",
+        )
+        .next("begin with: plait up")
+        .next("see the commands: plait --help");
+    } else if error.kind() == ErrorKind::MissingSubcommand {
+        return fail.next(format!("see what each does: {path} --help"));
     }
 
-    let near = match context(ContextKind::InvalidSubcommand).first() {
+    let help = if path == "plait" { "help --all" } else { "--help" };
+    let see_help = format!("see the commands and options: {path} {help}");
+    let hints = hints_for(words, &[grammar, command]);
+    if !hints.is_empty() {
+        return hints.into_iter().fold(fail, Fail::next).next(see_help);
+    }
+
+    let near = match &unknown {
         Some(word) => {
             let guess = GUESSES.iter().find(|(guess, _)| guess == word && path == "plait");
             guess.map(|(_, meant)| *meant).or_else(|| nearest_command(word, command)).map(str::to_owned)
         }
-        None => [ContextKind::SuggestedArg, ContextKind::SuggestedValue].into_iter().flat_map(context).next(),
+        None => [ContextKind::SuggestedArg, ContextKind::SuggestedValue]
+            .into_iter()
+            .flat_map(|kind| context(error, kind))
+            .next(),
     };
     let near = near.filter(|near| !HARMFUL.split_whitespace().any(|harmful| harmful == near));
-    let fail = Fail::usage(what, why);
     let fail = match near {
         Some(near) => fail.next(format!("did you mean '{near}'?")),
         None => fail,

@@ -79,6 +79,6 @@ pub(super) async fn run(ctx: &Ctx, AimArgs { what, text, nth, cache }: AimArgs) 
         aim::make(&ctx.control(), Aim { failure, service, matching: text.unwrap_or_default(), nth }).await?;
 
     let (assert, undo) = (ctx.command("aim fired"), ctx.command(&format!("heal {}", done.faults.concat())));
-    super::fault::shown(ctx, "aim", &done, format!(" See whether it has fired: {assert}. Undo it: {undo}"));
+    super::change::shown(ctx, "aim", &done, format!(" See whether it has fired: {assert}. Undo it: {undo}"));
     Ok(())
 }

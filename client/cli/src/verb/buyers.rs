@@ -3,31 +3,13 @@
 use super::trial::{self, Own};
 use crate::cli::Ctx;
 use crate::say::count;
-use clap::Args;
 use plait_control::fail::{Fail, Res};
-use plait_control::faults;
 use plait_control::supervise::plan;
 use plait_control::supervise::talk::Work;
 use plait_site::layout::Layout;
-use plait_trial::preset::buyers::{self, Plan, RATE, RATE_MAX, Visited};
+use plait_trial::preset::buyers::{self, Plan, Visited};
+use plait_words::command::BuyersArgs;
 use std::process::ExitCode;
-use std::time::Duration;
-
-#[derive(Debug, Clone, Args)]
-pub struct BuyersArgs {
-    /// Length of the run
-    #[arg(long = "for", value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
-    pub span: Duration,
-    /// Visits a second. Each looks at a page, and every second one fills a cart and orders
-    #[arg(long, default_value_t = RATE, value_parser = clap::value_parser!(u32).range(1..=i64::from(RATE_MAX)))]
-    pub rate: u32,
-    /// Send all SQL to one node, through the proxy [default: each web server uses its own node]
-    #[arg(long)]
-    pub one_writer: bool,
-    /// Let the supervisor run it as a job, and return at once
-    #[arg(long)]
-    pub detach: bool,
-}
 
 pub async fn run(ctx: &Ctx, args: &BuyersArgs) -> Res<ExitCode> {
     let control = ctx.control();

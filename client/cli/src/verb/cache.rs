@@ -12,65 +12,26 @@ use plait_control::slot::Slot;
 use plait_control::text::quoted;
 use plait_library::resp::{self, Answer, Connection};
 use plait_proto::doors;
+use plait_words::command::{CacheArgs, CacheRequest};
 use serde_json::json;
 use std::io::{BufRead, IsTerminal, Write};
 use std::os::unix::process::CommandExt;
 use std::time::Duration;
 
 const ANSWER_MAX: Duration = Duration::from_secs(60);
-const DATABASES: u8 = 16;
 
-/// The words after `plait cache`.
-#[derive(Debug, Default, PartialEq)]
-struct Request<'a> {
-    node: Option<Slot>,
-    /// True if the command goes to the primary that this node knows, and not to its own copy.
-    via: bool,
-    database: Option<&'a str>,
-    command: &'a [String],
-}
-
-/// Reads a node and a database, in any order, up to the command.
-fn parse(mut words: &[String]) -> Res<Request<'_>> {
-    let mut request = Request::default();
-    while let Some((word, mut rest)) = words.split_first() {
-        let option = ["--db=", "--db", "-n=", "-n"].iter().find_map(|name| word.strip_prefix(name));
-        match (option, word.parse()) {
-            (Some(mut number), _) => {
-                if let Some((next, after)) = rest.split_first().filter(|_| number.is_empty()) {
-                    (number, rest) = (next, after);
-                }
-                if !number.parse().is_ok_and(|number: u8| number < DATABASES) {
-                    let why = format!("-n needs a number from 0 to {}", DATABASES - 1);
-                    let fail = Fail::usage(format!("the cache has no database `{number}`"), why);
-                    return Err(fail.next("for example: plait cache -n 1 GET key"));
-                }
-                request.database = Some(number);
-            }
-            (None, _) if word == "--via" => {
-                let (node, after) = rest.split_first().map_or(("", rest), |(node, after)| (node, after));
-                (request.node, request.via, rest) = (Some(node.parse()?), true, after);
-            }
-            (None, Ok(slot)) if request.node.is_none() => request.node = Some(slot),
-            _ => break,
-        }
-        words = rest;
-    }
-    Ok(Request { command: words, ..request })
-}
-
-/// Like [`run`], but names the fault behind a node that does not serve.
-pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
-    if words == ["--reset-login"] {
+/// Asks the cache, and names the fault behind a node that does not serve.
+pub async fn run(ctx: &Ctx, node: Option<Slot>, args: &CacheArgs) -> Res<()> {
+    if args.resets_login() {
         Services::at(&ctx.place)?.cache.reset_login(&ctx.control()).await?;
         ctx.say.result("cache", json!({ "answer": "OK" }), || {
             "The user `default` has all rights and the configured password.".to_owned()
         });
         return Ok(());
     }
-    let request = parse(words)?;
-    let outcome = run(ctx, words);
-    if let Some(slot) = request.node.filter(|_| !request.via) {
+    let request = args.request()?;
+    let outcome = ask(ctx, node, &request);
+    if let Some(slot) = node.filter(|_| !request.via) {
         let command: Vec<String> = request.command.iter().map(|word| quoted(word)).collect();
         let database = request.database.map_or_else(String::new, |number| format!("-n {number} "));
         let at_primary = ctx.command(&format!("cache --via {slot} {database}{}", command.join(" ")));
@@ -86,7 +47,7 @@ pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
 
     let has_late_node =
         request.command.iter().any(|word| word.starts_with('n') && word.parse::<Slot>().is_ok());
-    match (outcome, request.node) {
+    match (outcome, node) {
         (Err(fail), None) if fail.code == Code::Invalid && has_late_node => {
             Err(fail.next("a node comes before the command: plait cache n2 GET key"))
         }
@@ -97,8 +58,10 @@ pub async fn run_explained(ctx: &Ctx, words: &[String]) -> Res<()> {
     }
 }
 
-pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
-    let Request { node, via, database, command: words } = parse(words)?;
+fn ask(ctx: &Ctx, node: Option<Slot>, request: &CacheRequest) -> Res<()> {
+    let (via, words) = (request.via, request.command);
+    let database = request.database.map(|number| number.to_string());
+    let database = database.as_deref();
     let block = Cluster::load(&ctx.place)?.block();
     let port = match node {
         Some(slot) if via => block.port(&doors::CACHE, slot),
@@ -173,26 +136,4 @@ pub fn run(ctx: &Ctx, words: &[String]) -> Res<()> {
         prompt();
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn read(line: &str) -> Option<String> {
-        let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
-        let Request { node, database, command, .. } = parse(&words).ok()?;
-        Some(format!("{:?} {database:?} {}", node.map(|node| node.at() + 1), command.join(" ")))
-    }
-
-    #[test]
-    fn a_database_and_a_node_come_before_the_command() {
-        for line in ["-n 1 n2 GET -n", "n2 -n1 GET -n", "n2 --db 1 GET -n", "--db=1 n2 GET -n"] {
-            assert_eq!(read(line).as_deref(), Some("Some(2) Some(\"1\") GET -n"), "{line}");
-        }
-        assert_eq!(read("GET n1").as_deref(), Some("None None GET n1"));
-        for line in ["-n", "-n GET c", "-n 16 GET c", "-n -1 GET c"] {
-            assert_eq!(read(line), None, "{line}");
-        }
-    }
 }

@@ -9,6 +9,7 @@ use plait_control::real;
 use plait_trial::Verdict;
 use plait_trial::compare::{self, Options, SIDES, table};
 use serde_json::{Value, json};
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -33,6 +34,31 @@ pub struct CompareArgs {
     /// A trial with its options: drill, site drill, load, probe or chaos live [default: drill]
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     trial: Vec<String>,
+}
+
+impl CompareArgs {
+    /// Moves the global options and those of `compare` from among the trial's words, which end `line`, to before them.
+    pub(crate) fn take_options_from_trial(&self, line: &mut [OsString], grammar: &clap::Command) {
+        let own = || {
+            grammar
+                .get_arguments()
+                .chain(grammar.find_subcommand("compare").into_iter().flat_map(|it| it.get_arguments()))
+        };
+        let mut first = line.len() - self.trial.len();
+        let mut at = first;
+
+        while let Some(word) = line.get(at).map(|word| word.to_string_lossy().into_owned()) {
+            let long = word.strip_prefix("--").and_then(|rest| rest.split('=').next());
+            let option = own().find(|option| long.is_some() && option.get_long() == long);
+            let has_value = option.is_some_and(|it| it.get_action().takes_values()) && !word.contains('=');
+            let end = line.len().min(at + 1 + usize::from(has_value));
+            if option.is_some() {
+                line[first..end].rotate_right(end - at);
+                first += end - at;
+            }
+            at = end;
+        }
+    }
 }
 
 fn has(words: &[String], option: &str) -> bool {

@@ -5,81 +5,36 @@
 //! same files.
 
 mod copy;
-pub(crate) mod heal;
+mod heal;
 
 use crate::cli::Ctx;
 use crate::say;
-use clap::Subcommand;
 use plait_control::fail::{Code, Res};
 use plait_control::ops::files::{self, Client, PIECE_BYTES, refused};
 use plait_control::slot::Slot;
 use plait_proto::files::v1::{self as wire};
+use plait_words::command::{FilesVerb, cannot};
 use serde_json::{Value, json};
-use std::path::PathBuf;
+use std::process::ExitCode;
 
-#[derive(Debug, Subcommand)]
-pub enum FilesVerb {
-    /// List a directory
-    #[command(alias = "list")]
-    Ls {
-        #[arg(default_value = "/")]
-        path: String,
-    },
-    /// Print a file
-    Cat { path: String },
-    /// Copy a file of this machine to the shared files ('-': standard input)
-    Put { from: PathBuf, to: String },
-    /// Copy a shared file to this machine
-    Get {
-        from: String,
-        /// A file, which is replaced, or a directory, in which none is replaced [default: the present directory]
-        to: Option<PathBuf>,
-    },
-    /// Give a file or directory another name
-    Mv { from: String, to: String },
-    /// Remove a file or directory
-    Rm {
-        path: String,
-        /// Remove a directory with all that is in it
-        #[arg(long, short)]
-        recursive: bool,
-    },
-    /// Make a directory
-    Mkdir {
-        path: String,
-        /// Make missing directories above it too
-        #[arg(long, short)]
-        parents: bool,
-    },
-    /// Show everything that is known about a file
-    Stat { path: String },
-    /// Show how much space the files use
-    Df,
-    /// Show who has locked a file
-    Locks { path: String },
-    /// Show how many file contents each node still has to fetch from the others
-    Heal {
-        /// Accepted as in GlusterFS; nodes heal by themselves, so the command only ever shows the state
-        #[arg(value_parser = ["info"])]
-        info: Option<String>,
-    },
-    /// Compare all contents on the disks of all nodes with their hashes; damaged ones are fetched again
-    Scrub,
-}
-
-pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
-    plait_control::service::Services::at(&ctx.place)?.files.check_socket(&ctx.control())?;
+pub async fn run(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<ExitCode> {
     match verb {
-        FilesVerb::Heal { .. } => return heal::heal(ctx).await.map(drop),
-        FilesVerb::Scrub => return heal::scrub(ctx).await.map(drop),
+        FilesVerb::Heal { .. } => return heal::heal(ctx).await,
+        FilesVerb::Scrub => return heal::scrub(ctx).await,
+        FilesVerb::Write { .. } => {
+            let fail = cannot("a real cluster", "files write", "only the playground has it");
+            return Err(fail.next("write or replace a file: echo TEXT | plait files put - PATH"));
+        }
         _ => {}
     }
+
+    plait_control::service::Services::at(&ctx.place)?.files.check_socket(&ctx.control())?;
     match (on_node(ctx, node, verb).await, node) {
         (Err(fail), Some(slot)) if fail.code == Code::WrongState => {
             let other = |other| format!("files --node {other}");
             Err(plait_control::ops::refusal::explain(&ctx.control(), slot, fail, other).await)
         }
-        (outcome, _) => outcome,
+        (outcome, _) => outcome.map(|()| ExitCode::SUCCESS),
     }
 }
 
@@ -114,7 +69,9 @@ async fn on_node(ctx: &Ctx, node: Option<Slot>, verb: &FilesVerb) -> Res<()> {
         FilesVerb::Stat { path } => stat(ctx, client, path).await,
         FilesVerb::Df => df(ctx, client).await,
         FilesVerb::Locks { path } => locks(ctx, client, path).await,
-        FilesVerb::Heal { .. } | FilesVerb::Scrub => unreachable!("done before a node was chosen"),
+        FilesVerb::Heal { .. } | FilesVerb::Scrub | FilesVerb::Write { .. } => {
+            unreachable!("done before a node was chosen")
+        }
     }
 }
 

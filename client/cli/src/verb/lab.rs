@@ -5,6 +5,7 @@ mod rehearsal;
 mod starvation;
 
 use crate::cli::Ctx;
+use crate::cli::usage::NoSuchCommand;
 use crate::say::{self, print_line};
 use clap::{Args, Subcommand};
 use plait_control::fail::{Code, Fail, Res};
@@ -30,8 +31,21 @@ pub struct LabArgs {
     /// A folder with more labs
     #[arg(long, global = true, value_name = "DIR", env = "PLAIT_LABS")]
     pub labs: Option<PathBuf>,
+    /// The same as `lab start LAB`
+    #[arg(value_parser = lab_name)]
+    lab: Option<String>,
+    #[arg(long, hide = true, requires = "lab")]
+    real: bool,
     #[command(subcommand)]
-    pub verb: LabVerb,
+    verb: Option<LabVerb>,
+}
+
+fn lab_name(word: &str) -> Result<String, NoSuchCommand> {
+    let is_lab = word.starts_with(|c: char| c.is_ascii_digit())
+        || word.contains('/')
+        || plait_labs::find(word, None).is_ok()
+        || plait_labs::assignment::named(word, None).is_ok();
+    if is_lab { Ok(word.to_owned()) } else { Err(NoSuchCommand) }
 }
 
 #[derive(Debug, Subcommand)]
@@ -120,7 +134,19 @@ async fn start(ctx: &Ctx, name: Option<String>, labs: Option<&Path>, is_real: bo
     show(ctx, &Sitting::start(&control, if is_real { lab.on(true)? } else { lab }).await?).await
 }
 
-pub async fn run(ctx: &Ctx, LabArgs { labs, verb }: LabArgs) -> Res<ExitCode> {
+pub async fn run(ctx: &Ctx, LabArgs { labs, lab, real, verb }: LabArgs) -> Res<ExitCode> {
+    let verb = match (lab, verb) {
+        (None, Some(verb)) => verb,
+        (Some(lab), None) => LabVerb::Start { lab: Some(lab), real },
+        _ => {
+            let fail = Fail::usage(
+                "`plait lab` needs one more word",
+                "either a lab, or a command such as ls, show or check",
+            );
+            return Err(fail.next("list the labs: plait lab ls").next("see the commands: plait lab --help"));
+        }
+    };
+
     let control = ctx.control();
     let current = || Sitting::current(&control);
     let labs = labs.filter(|dir| !dir.as_os_str().is_empty());

@@ -1,9 +1,10 @@
 //! `plait load` runs self-checking workloads while you inject faults into the cluster, and shows their verdicts.
 
 use super::trial::{self, Own};
-use crate::cli::{Ctx, LoadVerb};
+use crate::cli::Ctx;
 use plait_control::fail::Res;
 use plait_trial::preset::load::{self, Work};
+use plait_words::command::LoadVerb;
 use std::process::ExitCode;
 
 pub async fn run(ctx: &Ctx, verb: &LoadVerb) -> Res<ExitCode> {

@@ -17,10 +17,17 @@ pub async fn run(ctx: &Ctx, who: Option<&str>, lines: usize, follow: bool) -> Re
     if !ctx.place.dir().exists() {
         return Err(ctx.place.missing());
     }
+    // A role may also stand for the node of a unit, as in `leader/php`.
+    let (node, unit) = who.map_or(("", ""), |who| who.split_at(who.find('/').unwrap_or(who.len())));
+    let resolved = ctx.node(node.parse().ok().as_ref()).await?.map(|slot| format!("{slot}{unit}"));
+    let who = resolved.as_deref().or(who);
+
     let servers = plait_control::real::plan::servers(&ctx.place);
     let mut chosen: Vec<&str> = match who {
         None => WHO.into_iter().chain(servers.iter().map(String::as_str)).collect(),
-        Some(unit) if unit == "console" || plait_site::is_unit_name(unit) && ctx.place.log(unit).exists() => {
+        Some(unit)
+            if unit == "console" || plait_words::unit::is_unit_name(unit) && ctx.place.log(unit).exists() =>
+        {
             vec![unit]
         }
         Some(who) => vec![WHO.into_iter().find(|known| *known == who).ok_or_else(|| {

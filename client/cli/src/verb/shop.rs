@@ -3,25 +3,12 @@
 use super::trial::{self, Own};
 use crate::cli::Ctx;
 use crate::say::count;
-use clap::Args;
 use plait_control::fail::Res;
-use plait_control::faults;
 use plait_control::supervise::talk::Work;
 use plait_trial::preset::shop;
+use plait_words::command::ShopArgs;
 use std::process::ExitCode;
 use std::time::Duration;
-
-#[derive(Debug, Clone, Args)]
-pub struct ShopArgs {
-    #[arg(long = "for", value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
-    pub span: Duration,
-    /// Orders a second. Each also writes to the cache, and every tenth writes a file
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=10_000))]
-    pub rate: u32,
-    /// Let the supervisor run it as a job, and return at once
-    #[arg(long)]
-    pub detach: bool,
-}
 
 pub async fn run(ctx: &Ctx, args: &ShopArgs) -> Res<ExitCode> {
     if args.detach {

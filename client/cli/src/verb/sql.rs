@@ -10,7 +10,7 @@ mod prompt;
 pub(super) mod script;
 mod session;
 
-use crate::cli::{Ctx, SqlArgs};
+use crate::cli::Ctx;
 use crate::say;
 use plait_control::cluster::{Cluster, Login};
 use plait_control::fail::{Code, Fail, Res};
@@ -25,6 +25,7 @@ use plait_library::{Answer, Warning};
 use plait_library::{Error, Outcome};
 use plait_library::{Rows, Value};
 use plait_wire::mysql::split::{self, Splitter, Statement};
+use plait_words::command::SqlInput;
 use progress::Progress;
 use script::{Output, Script};
 use serde_json::json;
@@ -38,30 +39,29 @@ use std::time::Duration;
 
 const STATEMENT_MAX: Duration = Duration::from_secs(60);
 
-pub async fn run(ctx: &Ctx, args: &SqlArgs) -> Res<()> {
-    run_on(ctx, args, None).await
-}
-
-/// Runs the script in a file.
-pub(crate) async fn run_file(ctx: &Ctx, args: &SqlArgs, path: &Path) -> Res<()> {
-    let file = script::open_file(path).map_err(|error| {
+fn open_script(path: &Path) -> Res<File> {
+    script::open_file(path).map_err(|error| {
         Fail::usage(format!("can't read '{}'", path.display()), error.to_string())
             .next("correct the file's name; if it is a statement, put -e before it")
-    })?;
-    run_on(ctx, args, Some((file, path))).await
+    })
 }
 
-async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<(File, &Path)>) -> Res<()> {
-    let is_typed = args.execute.is_none() && file.is_none() && std::io::stdin().is_terminal();
+pub async fn run(ctx: &Ctx, node: Option<Slot>, input: &SqlInput) -> Res<()> {
+    let (statements, file) = match input {
+        SqlInput::Statements(text) => (Some(text), None),
+        SqlInput::File(path) => (None, Some((open_script(path)?, path.as_path()))),
+        SqlInput::Stream => (None, None),
+    };
+    let is_typed = *input == SqlInput::Stream && std::io::stdin().is_terminal();
     let _clock = if is_typed { None } else { ctx.say.clock() };
     let cluster = Cluster::load(&ctx.place)?;
     let view = talk::view(&ctx.place).await?;
     let block = cluster.block();
     if is_typed && !ctx.say.json {
-        let port = args.node.map_or(block.door(), |slot| block.sql(slot));
+        let port = node.map_or(block.door(), |slot| block.sql(slot));
         let login = Login::told(&ctx.place)?;
         // The client replaces `\d` by the name of the current database.
-        let prompt = format!("--prompt={} \\d> ", prompt_name(args.node));
+        let prompt = format!("--prompt={} \\d> ", prompt_name(node));
         for client in ["mariadb", "mysql"] {
             let error = std::process::Command::new(client)
                 .args([
@@ -81,11 +81,11 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<(File, &Path)>) -> Res<(
         }
     }
 
-    let slot = args.node.or(view.front().main).unwrap_or(Slot::ALL[0]);
-    let uses_proxy = args.node.is_none() && may_meet_fault(ctx, &view, is_typed);
+    let slot = node.or(view.front().main).unwrap_or(Slot::ALL[0]);
+    let uses_proxy = node.is_none() && may_meet_fault(ctx, &view, is_typed);
     let mut answers = Vec::new();
     let progress = |fd: BorrowedFd<'_>| Progress::of(fd.try_clone_to_owned().ok()?.into());
-    let output = match (&args.execute, &file) {
+    let output = match (statements, &file) {
         (Some(_), _) => Output::Kept(&mut answers),
         (None, Some((file, _))) => Output::Shown(progress(file.as_fd())),
         (None, None) => Output::Shown(progress(std::io::stdin().as_fd())),
@@ -98,7 +98,7 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<(File, &Path)>) -> Res<(
     }
 
     let splitter = &mut Splitter::default();
-    match (&args.execute, file) {
+    match (statements, file) {
         (Some(text), _) => {
             // No statement runs if a later one is unclear.
             split::items(text.as_bytes()).map_err(unclear)?;
@@ -107,7 +107,7 @@ async fn run_on(ctx: &Ctx, args: &SqlArgs, file: Option<(File, &Path)>) -> Res<(
             Ok(())
         }
         (None, Some((file, path))) => script.run(file, Some(path), splitter).await,
-        (None, None) if is_typed => prompt::run(ctx, script, &prompt_name(args.node)).await,
+        (None, None) if is_typed => prompt::run(ctx, script, &prompt_name(node)).await,
         (None, None) => script.run(std::io::stdin(), None, splitter).await,
     }
 }

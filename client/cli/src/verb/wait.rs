@@ -2,13 +2,47 @@
 
 use crate::cli::Ctx;
 use crate::say;
-use plait_control::fail::Res;
-use plait_control::ops::wait;
+use clap::ValueEnum;
+use plait_control::fail::{Fail, Res};
+use plait_control::ops::wait::{self, What};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState};
+use plait_words::command::Named;
 use serde_json::json;
 
-pub use wait::What;
+#[derive(Debug, clap::Args)]
+pub struct WaitArgs {
+    /// The state, which may also stand without --for
+    #[arg(long = "for", value_enum, default_value = "ready")]
+    what: What,
+    /// One node only
+    #[arg(value_name = "NODE", value_parser = operand, num_args = 0..=2)]
+    operands: Vec<Operand>,
+}
+
+#[derive(Debug, Clone)]
+enum Operand {
+    State(What),
+    Node(Named<Slot>),
+}
+
+fn operand(word: &str) -> Res<Operand> {
+    What::from_str(word, false).map(Operand::State).or_else(|_| word.parse().map(Operand::Node))
+}
+
+pub async fn run(ctx: &Ctx, args: &WaitArgs) -> Res<()> {
+    let (what, node) = match &args.operands[..] {
+        [] => (args.what, None),
+        [Operand::Node(node)] => (args.what, Some(node)),
+        [Operand::State(what)] => (*what, None),
+        [Operand::State(what), Operand::Node(node)] => (*what, Some(node)),
+        _ => {
+            let fail = Fail::usage("`plait wait` has too many words", "it takes a state, and then one node");
+            return Err(fail.next("for example: plait wait ready n2"));
+        }
+    };
+    until(ctx, what, ctx.node(node).await?).await
+}
 
 /// Says that a wait for all nodes can't end by itself.
 async fn mention_absent_node(ctx: &Ctx) {
@@ -20,7 +54,7 @@ async fn mention_absent_node(ctx: &Ctx) {
     ctx.say.note(&format!("{slot} is {state}, and this waits for all nodes. To bring it back: {heal}. To wait only for writes: {available}"));
 }
 
-pub async fn run(ctx: &Ctx, what: What, node: Option<Slot>) -> Res<()> {
+pub(super) async fn until(ctx: &Ctx, what: What, node: Option<Slot>) -> Res<()> {
     if what == What::Ready && node.is_none() {
         mention_absent_node(ctx).await;
     }

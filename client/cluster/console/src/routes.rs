@@ -166,12 +166,13 @@ async fn press(State(console): Shared, body: Bytes) -> Response {
     struct Press {
         button: String,
     }
-    answer(
-        async {
-            Ok(json!({ "done": buttons::press(&console.watch.ctx, &read::<Press>(&body)?.button).await? }))
-        }
-        .await,
-    )
+    // The futures of operations are not `Send`. On a thread of its own, a command also ends if its page is closed meanwhile.
+    let runtime = tokio::runtime::Handle::current();
+    let pressed = tokio::task::spawn_blocking(move || {
+        let name = read::<Press>(&body)?.button;
+        Ok(json!({ "done": runtime.block_on(buttons::press(&console.watch.ctx, &name))? }))
+    });
+    answer(pressed.await.unwrap_or_else(|error| Err(Fail::bug("the button has failed", error))))
 }
 
 async fn sql(State(console): Shared, body: Bytes) -> Response {

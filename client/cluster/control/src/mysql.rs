@@ -5,7 +5,7 @@ use crate::real::sql;
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, Error, IoError};
 use plait_library::Value;
-use plait_load::{Answer, Got, Outcome};
+use plait_words::outcome::{Answer, Got, Outcome};
 use std::net::SocketAddr;
 use std::time::Duration;
 

@@ -11,6 +11,7 @@ mod copies;
 pub mod doctor;
 pub mod down;
 pub mod env;
+pub mod execute;
 pub mod failover;
 pub mod fault;
 pub mod files;

@@ -27,7 +27,7 @@ pub mod transfer;
 
 pub use check::kept_files as check_files;
 pub use gluster::{brick as gluster_brick, dir as gluster_dir};
-pub use plait_load::Service;
+pub use plait_words::outcome::Service;
 pub use redis::{debug_command, fail_over};
 pub use tools::check as check_programs;
 

@@ -5,8 +5,8 @@ use mysql_async::consts::{ColumnType, StatusFlags};
 use mysql_async::prelude::Queryable;
 use mysql_async::{Conn, LocalInfileError, OptsBuilder, Row};
 use plait_library::{Answer, Error, Rows, Value, Warning};
-pub use plait_load::OUTCOME_UNKNOWN;
-use plait_load::{Commit, Outcome};
+pub use plait_words::outcome::OUTCOME_UNKNOWN;
+use plait_words::outcome::{Commit, Outcome};
 use std::time::Duration;
 use tokio::time::timeout;
 

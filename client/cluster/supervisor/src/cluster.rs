@@ -17,7 +17,7 @@ use crate::fail::{Fail, Res};
 use crate::home::{self, Place};
 use crate::ports::Block;
 use crate::slot::Slot;
-use plait_load::Service;
+use plait_words::outcome::Service;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 

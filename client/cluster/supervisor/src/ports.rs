@@ -11,10 +11,10 @@ use crate::fail::{Fail, Res};
 use crate::home::Place;
 use crate::process;
 use crate::slot::Slot;
-use plait_load::Service;
 use plait_proto::doors::{self, DOORS, Door, Kind};
 use plait_system::machine::ephemeral_ports as ephemeral;
 use plait_system::sockets::{self, State};
+use plait_words::outcome::Service;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
 use std::ops::RangeInclusive;
 

@@ -1,16 +1,34 @@
-//! A fault as one value, and its grammar. The command line, the console, the playground and live plans share both.
+//! A fault as one value. The commands, the trials and live plans share it.
 //!
-//! Invariant: [`Fault::parse`] reads what [`Fault::command`] writes.
+//! Invariant: parsing reads what [`Fault::command`] writes.
 
-mod parse;
-
+use crate::command::{self, Action, Command};
 use crate::fail::{Fail, Res};
 use crate::faults::{self, Way};
 use crate::slot::{Slot, listed};
 use crate::text::quoted;
-pub use parse::{DELAY, LOSS, RATE, SHIFT, SYNC_DELAY, WORDS, word_of};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
+
+/// The names of all faults.
+pub const WORDS: [&str; 11] = [
+    "kill",
+    "stop",
+    "pause",
+    "power-off",
+    "cut",
+    "slow",
+    "drop",
+    "throttle",
+    "clock",
+    "full-disk",
+    "slow-disk",
+];
+
+/// The name in [`WORDS`] for any spelling of a fault. `None` if the word names no fault.
+pub fn word_of(word: &str) -> Option<&'static str> {
+    command::name_of(word).filter(|name| WORDS.contains(name))
+}
 
 /// Links between nodes, with the text in which they were named.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -192,5 +210,24 @@ impl Fault {
             _ => String::new(),
         };
         format!("{} {}{more}", self.word(), self.on())
+    }
+}
+
+impl std::str::FromStr for Fault {
+    type Err = Fail;
+
+    /// Reads a command that makes one fault, and names its nodes without roles.
+    fn from_str(text: &str) -> Res<Fault> {
+        let not_one =
+            |why: &str| Fail::usage(format!("`{text}` is not one fault"), why).next("for example: kill n2");
+        let actions = match Command::parse(&command::split(text)?)? {
+            Command::Change(change) => change.actions(&|_| Err(not_one("a role names no certain node")))?,
+            _ => Vec::new(),
+        };
+
+        match &actions[..] {
+            [Action::Fault(fault)] => Ok(fault.clone()),
+            _ => Err(not_one(&format!("the faults are {}", WORDS.join(", ")))),
+        }
     }
 }

@@ -4,7 +4,7 @@ use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use serde::{Deserialize, Serialize};
 
-pub use plait_load::span;
+pub use crate::span::span;
 
 /// A link in one direction.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,7 +49,7 @@ pub fn ways(text: &str) -> Res<Vec<Way>> {
 }
 
 /// A list of nodes, as in `n1,n3`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Nodes(pub Vec<Slot>);
 
 impl std::str::FromStr for Nodes {

@@ -1,6 +1,6 @@
 //! Names of the nodes: `n1`, `n2`, `n3`.
 
-use crate::fail::{Fail, nearest};
+use crate::fail::{Fail, Res, nearest};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -43,6 +43,12 @@ impl FromStr for Slot {
     fn from_str(text: &str) -> Result<Slot, Fail> {
         let number = text.strip_prefix(['n', 'N']).unwrap_or(text);
         number.parse().ok().and_then(Slot::new).ok_or_else(|| {
+            if text == "all" || text.contains(',') && text.split(',').all(|name| name.parse::<Slot>().is_ok())
+            {
+                return Fail::usage(format!("there is no node '{text}'"), "this command asks one node")
+                    .next("name one of n1, n2, n3");
+            }
+
             let fail =
                 Fail::usage(format!("there is no node '{text}'"), "a cluster has the nodes n1, n2 and n3");
 
@@ -75,25 +81,24 @@ pub fn listed(nodes: impl Iterator<Item = Slot>) -> String {
     nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(",")
 }
 
-/// Replaces the roles in a node, a unit, a list or a link by nodes. `None` if the word names no role.
-pub fn without_roles(word: &str, leader: Slot) -> Option<String> {
+/// The roles of the cache's nodes. The primary of Plait's own cache is always on the leader.
+pub const CACHE_ROLES: [&str; 3] = ["primary", "replica", "replicas"];
+
+/// Finds the node that leads. It gets the role that needs this, for its message.
+pub type FindLeader<'a> = &'a dyn Fn(&str) -> Res<Slot>;
+
+/// Replaces the roles in a node, a unit, a list or a link by nodes.
+pub fn without_roles(word: &str, leader: FindLeader) -> Res<String> {
     const SIGNS: [char; 5] = [',', '|', '>', '-', '/'];
-    // These may be statements or files of `sql`.
-    if word.contains([' ', '.']) {
-        return None;
-    }
-    let named: String = word
-        .split_inclusive(SIGNS)
-        .map(|piece| {
-            let name = piece.trim_end_matches(SIGNS);
-            let nodes = match name {
-                "leader" => leader.to_string(),
-                "follower" => listed(leader.others().take(1)),
-                "followers" => listed(leader.others()),
-                _ => name.to_owned(),
-            };
-            nodes + &piece[name.len()..]
-        })
-        .collect();
-    (named != word).then_some(named)
+    let replace = |piece: &str| {
+        let name = piece.trim_end_matches(SIGNS);
+        let nodes = match name {
+            "leader" | "primary" => leader(name)?.to_string(),
+            "follower" | "replica" => listed(leader(name)?.others().take(1)),
+            "followers" | "replicas" => listed(leader(name)?.others()),
+            _ => name.to_owned(),
+        };
+        Ok(nodes + &piece[name.len()..])
+    };
+    word.split_inclusive(SIGNS).map(replace).collect()
 }

@@ -2,7 +2,6 @@
 //!
 //! `plait` appends to it when a command ends. Checks read it, and `plait lab export` lists it.
 
-use plait_control::events::now_us;
 use plait_control::home::Place;
 pub use plait_lesson::record::Entry;
 use serde_json::Value;
@@ -19,13 +18,15 @@ pub(crate) fn path(place: &Place) -> PathBuf {
     place.lab().join("journal.ndjson")
 }
 
-/// Records a command that ends now, if the cluster belongs to a lab.
-pub fn add(place: &Place, words: Vec<String>, from_us: u64, exit: u8, result: Value) -> std::io::Result<()> {
+/// Records a command, if the cluster belongs to a lab.
+pub fn add(place: &Place, mut entry: Entry) -> std::io::Result<()> {
     if !place.lab().exists() || std::env::var_os(CHECKING).is_some() {
         return Ok(());
     }
-    let result = if result.to_string().len() > ENTRY_BYTES_MAX { Value::Null } else { result };
-    let line = serde_json::to_string(&Entry { words, from_us, to_us: now_us(), exit, result })? + "\n";
+    if entry.result.to_string().len() > ENTRY_BYTES_MAX {
+        entry.result = Value::Null;
+    }
+    let line = serde_json::to_string(&entry)? + "\n";
     std::fs::File::options().create(true).append(true).open(path(place))?.write_all(line.as_bytes())
 }
 

@@ -225,16 +225,18 @@ pub fn recorded(
     journal: impl FnOnce() -> Vec<Entry>,
 ) -> Option<(String, Vec<Found>)> {
     if let Some(start) = &check.ran {
-        let begins = |entry: &Entry| {
-            let mut words = entry.words.iter();
+        let begins = |words: &[String]| {
+            let mut words = words.iter();
             start
                 .split_whitespace()
                 .all(|wanted| words.next().is_some_and(|word| word.eq_ignore_ascii_case(wanted)))
         };
-        let found = journal().into_iter().filter(begins).map(|mut entry| {
-            entry.result["exit"] = entry.exit.into();
-            Found { document: entry.result, from_us: entry.from_us, to_us: entry.to_us }
-        });
+        let found = journal().into_iter().filter(|entry| begins(&entry.words) || begins(&entry.typed)).map(
+            |mut entry| {
+                entry.result["exit"] = entry.exit.into();
+                Found { document: entry.result, from_us: entry.from_us, to_us: entry.to_us }
+            },
+        );
         Some((format!("finished runs of `plait {start}`"), found.collect()))
     } else if let Some(name) = &check.event {
         let found = events.iter().filter(|event| event.name == *name).map(|event| {

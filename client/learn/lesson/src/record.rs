@@ -49,8 +49,11 @@ pub struct Ran {
 /// A command that has ended, with its result.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Entry {
-    /// The command, without `plait` and its global options.
+    /// The command in its plain spelling, without `plait` and its global options.
     pub words: Vec<String>,
+    /// The same as it was typed, perhaps with other names and with roles.
+    #[serde(default)]
+    pub typed: Vec<String>,
     pub from_us: u64,
     pub to_us: u64,
     pub exit: u8,

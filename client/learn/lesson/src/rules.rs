@@ -4,40 +4,12 @@
 //! another server, or a path outside its own directory.
 
 use crate::lab::{Check, Plan, Step, letter};
+use plait_words::command;
 use serde_json::Value;
 use toml::Spanned;
 
-const VERBS: [&str; 29] = [
-    "up",
-    "status",
-    "sql",
-    "cache",
-    "failover",
-    "rotate",
-    "files",
-    "kill",
-    "start",
-    "stop",
-    "pause",
-    "resume",
-    "cut",
-    "slow",
-    "drop",
-    "throttle",
-    "clock",
-    "full-disk",
-    "slow-disk",
-    "heal",
-    "power-off",
-    "wipe",
-    "bootstrap",
-    "events",
-    "explain",
-    "wait",
-    "drill",
-    "load",
-    "probe",
-];
+/// The commands that a lab may run besides those of [`plait_words::command`].
+const SHELL_VERBS: [&str; 4] = ["rotate", "events", "wait", "drill"];
 const CHAOS_VERBS: [&str; 7] = ["run", "replay", "hunt", "shrink", "report", "check", "live"];
 /// A lab runs only the presets, because an application, a cron job or a command would be its author's own code.
 const SITE_VERBS: [&str; 5] = ["up", "status", "get", "drill", "down"];
@@ -100,15 +72,17 @@ pub fn words(command: &str) -> Result<Vec<String>, String> {
             .all(|word| !word.starts_with('-') || ["--replace", "--dry-run"].contains(&word.as_str())),
         // Without options, it runs the buyer of the site's shop.
         [sweep] if sweep == "sweep" => true,
-        [verb, ..] => VERBS.contains(&verb.as_str()),
+        [verb, ..] => command::name_of(verb).is_some() || SHELL_VERBS.contains(&verb.as_str()),
         [] => false,
     };
     if !allowed {
-        let (verbs, chaos) = (VERBS.join(", "), CHAOS_VERBS.join(", "));
+        let (verbs, chaos) =
+            (command::names().chain(SHELL_VERBS).collect::<Vec<_>>().join(", "), CHAOS_VERBS.join(", "));
         return Err(format!(
             "a lab can't run `{command}`; a command begins with one of {verbs}, site, backup, sweep alone, or chaos and one of {chaos}"
         ));
     }
+    let name = command::name_of(&words[0]).unwrap_or(&words[0]);
     for (at, word) in words.iter().enumerate() {
         let (option, value) =
             word.split_once('=').unwrap_or((word, words.get(at + 1).map_or("", String::as_str)));
@@ -122,9 +96,9 @@ pub fn words(command: &str) -> Result<Vec<String>, String> {
             || word.contains("files.directory")
         {
             return Err(format!("`{word}` would leave the lab's own cluster, whose address is {{url}}"));
-        } else if word.split('=').any(is_outside) && !["sql", "cache", "site"].contains(&words[0].as_str()) {
+        } else if word.split('=').any(is_outside) && !["sql", "cache", "site"].contains(&name) {
             return Err(format!("`{word}` is outside the lab's directory; begin a path with {{dir}}/"));
-        } else if let Some(name) = names(word).find(|name| !PLACES.contains(name) && words[0] != "cache") {
+        } else if let Some(name) = names(word).find(|place| !PLACES.contains(place) && name != "cache") {
             return Err(format!("{{{name}}} has no meaning; a command may have {{{}}}", PLACES.join("}, {")));
         }
     }

@@ -147,6 +147,7 @@ fn a_lab_is_named_by_its_number_or_its_id() {
 /// Judges checks in turn. Each command in the journal has one word, and its first and last microsecond.
 fn judged(checks: &[&str], journal: &[(&str, u64, u64)]) -> (Result<String, String>, facts::Figures) {
     let entry = |&(word, from_us, to_us): &(&str, u64, u64)| Entry {
+        typed: Vec::new(),
         words: vec![word.to_owned()],
         from_us,
         to_us,

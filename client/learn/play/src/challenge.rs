@@ -1,6 +1,6 @@
 //! The challenges of `challenges.toml`, and the lines of the nodes' source that they quote.
 
-use crate::command;
+use crate::journal;
 use crate::stage::Hand;
 use plait_words::fail::{Fail, Res};
 use plait_world::world::World;
@@ -71,7 +71,7 @@ pub async fn solve(hand: &Hand) -> Res<Value> {
         Fail::state("there is nothing to solve", "this run is no challenge").next("choose a challenge first")
     })?;
     for text in &challenge.solution {
-        command::run(hand, command::split(text)?).await?;
+        journal::run(hand, plait_words::command::split(text)?).await?;
     }
     Ok(json!({ "done": "no check has failed" }))
 }

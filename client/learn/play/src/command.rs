@@ -1,49 +1,47 @@
-//! The commands that buttons, labs and challenges are made of: those of `plait` that need only the nodes, and a few on
-//! messages and time.
+//! Carries out commands on the simulated cluster.
 //!
 //! A result has the fields of `plait --json` that labs ask for, a sentence in `done`, and `exit` unless that is 0.
 
-use crate::faults::{self, Standing};
 use crate::messages::{self, Mishap, Which};
 use crate::stage::Hand;
-use crate::{MS, buyers, files, frame, loads, nodes, sessions};
+use crate::{END_NS, MS, buyers, faults, files, health, loads, nodes, sessions};
 use plait_base::Slot;
-use plait_lesson::record::Entry;
-use plait_load::buyers::{UNITS, UnitState};
+use plait_words::command::{
+    self, Action, CacheRequest, Change, Command, Named, OwnDefault, Request, Simulated, SqlInput,
+};
 use plait_words::fail::{Fail, Res};
-use plait_words::fault::{Fault, word_of};
-use plait_words::slot::without_roles;
+use plait_words::fault::{Fault, Target};
+use plait_words::slot::{FindLeader, Slot as Node, without_roles};
+use plait_words::unit::UnitState;
 use serde_json::{Value, json};
+use std::time::Duration;
 
-const JOURNAL_MAX: usize = 100;
+/// Here a load runs until it is ended, and is light enough for a browser. Stored links rely on these values.
+const DEFAULTS: [OwnDefault; 11] = [
+    (&["explain"], "faults", "1"),
+    (&["load", "buyers"], "span", "1h"),
+    (&["load", "shop"], "span", "1h"),
+    // An order is a row and a key, and each tenth is a file too. So these make 100 writes a second.
+    (&["load", "shop"], "rate", "48"),
+    (&["load", "bank"], "span", "1h"),
+    (&["load", "bank"], "rate", "100"),
+    (&["load", "bank"], "clients", "6"),
+    (&["load", "bank"], "accounts", "100"),
+    (&["probe", "reads"], "rounds", "20"),
+    (&["probe", "cashiers"], "tries", "30"),
+    (&["probe", "cache"], "span", "1h"),
+];
 
-pub enum Command {
-    /// The same command for several nodes, as in `kill followers`.
-    Each(Vec<Command>),
-    Fault(Standing),
-    Heal(Option<String>),
-    End(Slot, &'static str),
-    PowerOff {
-        before_answer: bool,
-        slot: Option<Slot>,
+/// A command that the simulated cluster can run, with nodes in place of roles.
+pub enum Work {
+    Change {
+        actions: Vec<Action>,
+        is_restart: bool,
     },
-    Pause(Slot),
-    Start(Slot),
-    /// Puts a unit of the modelled site into a state.
-    Unit(String, UnitState),
-    Lead(Slot),
     Up(Vec<String>),
-    Mend,
-    Wipe {
-        accepts_loss: bool,
-        slots: Vec<Slot>,
-    },
-    Bootstrap {
-        accepts_loss: bool,
-        source: Slot,
-    },
     Status,
-    Explain,
+    /// The number of faults to explain.
+    Explain(usize),
     Sql {
         text: String,
         slot: Option<Slot>,
@@ -58,262 +56,273 @@ pub enum Command {
     Files(Option<Slot>, files::Verb),
     Load(loads::Work),
     EndLoad,
+    DropAll(faults::Standing),
     Message(Mishap, Which),
     Step(Which),
     Pass(u64),
 }
 
 pub fn wrong(why: impl Into<String>) -> Fail {
-    Fail::usage("the playground can't run this command", why)
+    cannot("this command", why)
+}
+
+/// Refuses what works on a real cluster, or in a scenario.
+pub fn cannot(what: &str, why: impl Into<String>) -> Fail {
+    Fail::usage(format!("the playground can't run {what}"), why)
         .next("docs/learn/playground.md lists its commands")
 }
 
-pub fn slot(name: plait_words::slot::Slot) -> Slot {
+pub fn slot(name: Node) -> Slot {
     Slot::ALL[name.at()]
 }
 
-pub fn node(name: &str) -> Res<Slot> {
-    name.parse().map(slot)
-}
-
-pub fn nodes(list: &str) -> Res<Vec<Slot>> {
-    Ok(list.parse::<plait_words::faults::Nodes>()?.0.into_iter().map(slot).collect())
+pub fn node(named: &Named<Node>, leader: FindLeader) -> Res<Slot> {
+    named.resolve(leader).map(slot)
 }
 
 pub fn names(slots: impl Iterator<Item = Slot>) -> String {
     slots.map(|slot| slot.to_string()).collect::<Vec<_>>().join(",")
 }
 
-pub fn split(text: &str) -> Res<Vec<String>> {
-    shlex::split(text.trim().trim_start_matches("plait ")).ok_or_else(|| wrong("a quote is not closed"))
+pub fn nanoseconds(span: Duration) -> Res<u64> {
+    u64::try_from(span.as_nanos())
+        .ok()
+        .filter(|ns| *ns <= END_NS)
+        .ok_or_else(|| wrong("a time has at most an hour"))
 }
 
-/// The words of a command that are not read yet.
-pub struct Words<'a>(Vec<&'a str>);
-
-impl<'a> Words<'a> {
-    pub fn word(&mut self, what: &str) -> Res<&'a str> {
-        if self.0.is_empty() { Err(wrong(format!("it lacks {what}"))) } else { Ok(self.0.remove(0)) }
-    }
-
-    pub fn rest(&mut self) -> Vec<&'a str> {
-        std::mem::take(&mut self.0)
-    }
-
-    pub fn node(&mut self) -> Res<Slot> {
-        node(self.word("a node")?)
-    }
-
-    pub fn flag(&mut self, name: &str) -> bool {
-        self.0.extract_if(.., |word| *word == name).count() > 0
-    }
-
-    /// Takes `NAME VALUE` or `NAME=VALUE`.
-    pub fn option<T>(&mut self, name: &str, read: impl Fn(&'a str) -> Result<T, String>) -> Res<Option<T>> {
-        let Some(at) = self.0.iter().position(|word| word.split('=').next() == Some(name)) else {
-            return Ok(None);
+/// Finds the leader for the roles in a command.
+pub fn finder(leader: Option<Slot>) -> impl Fn(&str) -> Res<Node> {
+    move |role| {
+        let none = || {
+            Fail::usage(format!("'{role}' names no node"), "no node leads at this moment")
+                .next("name a node: n1, n2 or n3")
         };
-        let value = match self.0.remove(at).split_once('=') {
-            Some((_, value)) => value,
-            None if at < self.0.len() => self.0.remove(at),
-            None => return Err(wrong(format!("{name} lacks its value"))),
-        };
-        read(value).map(Some).map_err(|why| wrong(format!("{name}: {why}")))
-    }
-
-    pub fn node_of(&mut self, name: &str) -> Res<Option<Slot>> {
-        self.option(name, Ok)?.map(node).transpose()
-    }
-
-    pub fn number(&mut self, name: &str, usual: u64, range: std::ops::RangeInclusive<u64>) -> Res<u64> {
-        let read = |text: &str| {
-            text.parse().ok().filter(|n| range.contains(n)).ok_or(format!(
-                "it takes {} to {}",
-                range.start(),
-                range.end()
-            ))
-        };
-        Ok(self.option(name, read)?.unwrap_or(usual))
-    }
-
-    pub fn span(&mut self, name: &str, usual_ns: u64) -> Res<u64> {
-        let read = |text| {
-            let ns = u64::try_from(plait_load::span(text)?.as_nanos()).ok();
-            ns.filter(|ns| *ns <= crate::run::END_NS).ok_or("it takes at most an hour".to_owned())
-        };
-        Ok(self.option(name, read)?.unwrap_or(usual_ns))
+        leader.map(|slot| Node::ALL[slot.at()]).ok_or_else(none)
     }
 }
 
-/// False for a word that is data, such as the key in `cache GET leader`.
-fn may_name_node(all: &[String], at: usize) -> bool {
-    let Some(before) = at.checked_sub(1) else { return false };
-    let option = all[at].split_once('=').map_or(&*all[before], |(name, _)| name);
-    match &*all[0] {
-        "cache" => option == "--via" && all[1..=at].iter().step_by(2).all(|word| word.starts_with('-')),
-        "files" => option == "--node",
-        "sql" => all[before] != "-e" && option != "-e",
-        _ => true,
-    }
-}
-
-/// Replaces `leader`, `follower` and `followers` by nodes.
-fn resolve_roles(all: &[String], leader: Option<Slot>) -> Res<Vec<String>> {
-    let assumed_leader = plait_words::slot::Slot::ALL[leader.map_or(0, |slot| slot.at())];
-
-    let mut resolved = all.to_vec();
-    for at in (0..all.len()).filter(|at| may_name_node(all, *at)) {
-        let (option, value) = all[at].split_at(all[at].find('=').map_or(0, |sign| sign + 1));
-        let Some(nodes) = without_roles(value, assumed_leader) else { continue };
-        if leader.is_none() {
-            return Err(Fail::usage(format!("'{value}' names no node"), "no node leads at this moment")
-                .next("name a node: n1, n2 or n3"));
+pub fn parse(words: &[String]) -> Res<Command> {
+    let mut words = words.to_vec();
+    match &words[..] {
+        [] => return Err(wrong("it is empty")),
+        [verb, ..] if command::name_of(verb).is_none() => {
+            return Err(cannot(&format!("`{verb}`"), format!("it has no `{verb}`")));
         }
-        resolved[at] = format!("{option}{nodes}");
+        // Stored links have this command without a workload.
+        [verb, rest @ ..]
+            if verb == "load" && !rest.iter().any(|word| word.chars().all(char::is_alphabetic)) =>
+        {
+            words.insert(1, "shop".to_owned());
+        }
+        _ => {}
     }
-    Ok(resolved)
+    Command::parse_with(&words, &DEFAULTS)
 }
 
-/// Reads a command without a cluster, as if n1 were the leader.
-pub fn check(text: &str) -> Res<Command> {
-    parse(&split(text)?, Some(Slot::ALL[0]))
+/// Reads a command without a cluster.
+pub fn check(words: &[String]) -> Res<Work> {
+    let command = parse(words)?;
+    let with = |leader| prepare(&command, &finder(Some(leader)));
+    with(Slot::ALL[0]).or_else(|_| with(Slot::ALL[1])).or_else(|_| with(Slot::ALL[2]))
 }
 
-pub fn parse(all: &[String], leader: Option<Slot>) -> Res<Command> {
-    const ON_PROCESSES: [&str; 6] = ["kill", "stop", "pause", "power-off", "start", "resume"];
-    match &resolve_roles(all, leader)?[..] {
-        [verb, unit] if UNITS.contains(&&**unit) => {
-            let state = match &**verb {
-                "kill" => UnitState::Killed,
-                "stop" => UnitState::Stopped,
-                "pause" => UnitState::Paused,
-                "start" | "resume" => UnitState::Running,
-                _ => {
-                    return Err(wrong(format!("{unit} can be killed, stopped, paused, resumed and started")));
-                }
+fn prepare_change(change: &Change, leader: FindLeader) -> Res<Work> {
+    let actions = change.actions(leader)?;
+    for action in &actions {
+        let refusal = |why: &str| Err(cannot(&format!("`{}`", action.command()), why));
+        match action {
+            _ if action.units().is_some_and(|units| !plait_words::unit::MODELLED.contains(&&*units.name)) => {
+                return refusal("it has only the three nodes, and the units of the buyers' site");
+            }
+            Action::Refill(_) => return refusal("it has `wipe` and `start` for that"),
+            Action::Bootstrap { node: None, .. } => return refusal("it needs --node"),
+            Action::Fault(fault) => drop(faults::standing(fault)?),
+            _ => {}
+        }
+    }
+    Ok(Work::Change { actions, is_restart: change.is_restart() })
+}
+
+fn prepare_request(request: &Request, leader: FindLeader) -> Res<Work> {
+    let slot = request.node(&|_| false)?.map(|named| node(&named, leader)).transpose()?;
+    Ok(match request {
+        Request::Status { watch: true, .. } => {
+            return Err(cannot("`status --watch`", "the page shows that all the time"));
+        }
+        Request::Status { .. } => Work::Status,
+        Request::Explain { since: Some(_), .. } => {
+            return Err(cannot("`explain --since`", "it takes only -n"));
+        }
+        Request::Explain { faults, .. } => Work::Explain(*faults),
+        Request::Sql(args) => match args.meaning(&|_| false)?.1 {
+            SqlInput::Statements(text) => Work::Sql { text, slot },
+            _ => {
+                return Err(cannot(
+                    "`sql` with a file or a prompt",
+                    "it needs the statements, between quotes",
+                ));
+            }
+        },
+        Request::Cache(args) => match args.request()? {
+            _ if args.resets_login() => {
+                return Err(cannot("`cache --reset-login`", "its cache has no password"));
+            }
+            CacheRequest { node: Some(_), via: false, .. } => {
+                return Err(cannot(
+                    "`cache NODE`",
+                    "it can't ask a node's own copy; --via NODE asks the primary that the node knows",
+                ));
+            }
+            CacheRequest { database, command, .. } => {
+                Work::Cache { via: slot, database: database.unwrap_or(0).into(), words: command.to_vec() }
+            }
+        },
+        Request::Files(args) => Work::Files(slot, files::prepare(&args.verb)?),
+        Request::Load(verb) => Work::Load(loads::prepare_load(verb)?),
+        Request::Probe(verb) => Work::Load(loads::prepare_probe(verb, leader)?),
+    })
+}
+
+fn prepare_simulated(command: &Simulated, leader: FindLeader) -> Res<Work> {
+    let resolve =
+        |words: &[String]| words.iter().map(|word| without_roles(word, leader)).collect::<Res<Vec<_>>>();
+    let which = |words: &[String]| Which::parse(&resolve(words)?);
+    Ok(match command {
+        Simulated::Step { span: Some(span), .. } => Work::Pass(nanoseconds(*span)?),
+        Simulated::Step { which: words, .. } => Work::Step(which(words)?),
+        Simulated::Message { mishap, which: words, by } => {
+            let mishap = match mishap {
+                command::Mishap::Drop => Mishap::Drop,
+                command::Mishap::Delay => Mishap::Delay(nanoseconds(*by)?),
+                command::Mishap::Deliver => Mishap::Deliver,
+                command::Mishap::Repeat => Mishap::Repeat,
             };
-            Ok(Command::Unit(unit.clone(), state))
+            Work::Message(mishap, which(words)?)
         }
-        [verb, list] if ON_PROCESSES.contains(&&**verb) && list.contains(',') => {
-            let commands = list.split(',').map(|node| parse_one(&[verb.clone(), node.to_owned()]));
-            commands.collect::<Res<_>>().map(Command::Each)
+        Simulated::DropAll { which } => Work::DropAll(faults::of_messages(&resolve(which)?)?),
+        Simulated::Write { node: named } => Work::Write(node(named, leader)?),
+        Simulated::EndLoad => Work::EndLoad,
+        Simulated::Expire { .. } => return Err(cannot("`expire`", command.home())),
+    })
+}
+
+/// Replaces the roles in a command, and refuses what the simulated cluster can't do.
+pub fn prepare(command: &Command, leader: FindLeader) -> Res<Work> {
+    match command {
+        Command::Change(change) => prepare_change(change, leader),
+        Command::Request(request) => prepare_request(request, leader),
+        Command::Simulated(command) => prepare_simulated(command, leader),
+        Command::Up { set } => {
+            set.iter().try_for_each(|text| nodes::set(Default::default(), text).map(drop))?;
+            Ok(Work::Up(set.clone()))
         }
-        words => parse_one(words),
     }
 }
 
-fn parse_one(all: &[String]) -> Res<Command> {
-    const ACCEPT: &str = "--i-accept-data-loss";
-    let words = &mut Words(all.iter().map(String::as_str).collect());
-    let command = match words.word("its name")? {
-        verb if word_of(verb).is_some() => {
-            let before_answer = verb == "power-off" && words.flag("--before-answer");
-            match faults::command(&Fault::parse(&[&[verb], &words.rest()[..]].concat(), &|_| None)?)? {
-                Command::PowerOff { slot, .. } => Command::PowerOff { slot, before_answer },
-                command => command,
-            }
-        }
-        "drop-all" => Command::Fault(faults::of_messages(&words.rest())?),
-        "heal" if words.flag("--all") => Command::Mend,
-        "heal" => Command::Heal(words.word("a fault").ok().map(str::to_owned)),
-        "start" | "resume" => Command::Start(words.node()?),
-        "lead" => Command::Lead(words.node()?),
-        "up" => {
-            let mut changes = Vec::new();
-            while let Some(text) = words.option("--set", Ok)? {
-                nodes::set(Default::default(), text)?;
-                changes.push(text.to_owned());
-            }
-            Command::Up(changes)
-        }
-        "mend" => Command::Mend,
-        "wipe" => Command::Wipe { accepts_loss: words.flag(ACCEPT), slots: nodes(words.word("nodes")?)? },
-        "bootstrap" => Command::Bootstrap {
-            accepts_loss: words.flag(ACCEPT),
-            source: words.node_of("--node")?.ok_or_else(|| wrong("it lacks --node"))?,
-        },
-        "status" => Command::Status,
-        "explain" => Command::Explain,
-        "sql" => Command::Sql {
-            text: words.option("-e", Ok)?.ok_or_else(|| wrong("it lacks -e with the statements"))?.to_owned(),
-            slot: words.word("a node").ok().map(node).transpose()?,
-        },
-        "write" => Command::Write(words.node()?),
-        "cache" => {
-            // What follows the options is the cache's own, whatever it looks like.
-            let options = words.0.chunks(2).take_while(|pair| pair[0].starts_with('-')).flatten().count();
-            let rest = words.0.drain(options..).map(str::to_owned).collect();
-            Command::Cache {
-                via: words.node_of("--via")?,
-                database: words.number("-n", 0, 0..=15)?,
-                words: rest,
-            }
-        }
-        "files" => Command::Files(words.node_of("--node")?, files::parse(words)?),
-        verb @ ("load" | "probe") => Command::Load(loads::parse(verb, words)?),
-        "end-load" => Command::EndLoad,
-        "message" => {
-            let mishap = match words.word("drop, delay, deliver or repeat")? {
-                "drop" => Mishap::Drop,
-                "delay" => Mishap::Delay(words.span("--by", 100 * MS)?),
-                "deliver" => Mishap::Deliver,
-                "repeat" => Mishap::Repeat,
-                other => return Err(wrong(format!("'{other}' is none of drop, delay, deliver and repeat"))),
-            };
-            Command::Message(mishap, Which::parse(&words.rest())?)
-        }
-        "step" => match words.span("--for", 0)? {
-            0 => Command::Step(Which::parse(&words.rest())?),
-            ns => Command::Pass(ns),
-        },
-        other => return Err(wrong(format!("it has no `{other}`"))),
-    };
-    words.0.first().map_or(Ok(command), |word| Err(wrong(format!("'{word}' has no meaning there"))))
+async fn make(hand: &Hand, fault: &Fault) -> Res<String> {
+    let unit = |name: &str, state| buyers::set_unit(&mut hand.stage(), name, state);
+    match fault {
+        Fault::Kill(Target::Node(node)) => nodes::end(hand, slot(*node), "killed").await,
+        Fault::Stop(Target::Node(node)) => nodes::end(hand, slot(*node), "stopped").await,
+        Fault::Pause(Target::Node(node)) => nodes::pause(&mut hand.stage(), slot(*node)),
+        Fault::Kill(Target::Units(units)) => unit(&units.name, UnitState::Killed),
+        Fault::Stop(Target::Units(units)) => unit(&units.name, UnitState::Stopped),
+        Fault::Pause(Target::Units(units)) => unit(&units.name, UnitState::Paused),
+        Fault::PowerOff(node) => nodes::power_off(hand, node.map(slot), false).await,
+        _ => faults::make(&mut hand.stage(), faults::standing(fault)?),
+    }
 }
 
-pub async fn carry_out(hand: &Hand, command: Command) -> Res<Value> {
-    let done = match command {
-        Command::Each(commands) => {
-            let mut sentences = Vec::new();
-            for command in commands {
-                let result = Box::pin(carry_out(hand, command)).await?;
-                sentences.extend(result["done"].as_str().map(str::to_owned));
-            }
-            sentences.join(", ")
+/// Carries out one action, and says what was done.
+pub async fn execute(hand: &Hand, action: &Action) -> Res<String> {
+    match action {
+        Action::Fault(fault) => make(hand, fault).await,
+        Action::PowerOffBeforeAnswer(node) => nodes::power_off(hand, node.map(slot), true).await,
+        Action::Start(node) | Action::Resume(node) => nodes::start(&mut hand.stage(), slot(*node)),
+        Action::StartUnits(units) | Action::ResumeUnits(units) => {
+            buyers::set_unit(&mut hand.stage(), &units.name, UnitState::Running)
         }
-        Command::Fault(fault) => faults::make(&mut hand.stage(), fault)?,
-        Command::Heal(id) => faults::heal(&mut hand.stage(), id.as_deref())?,
-        Command::End(slot, how) => nodes::end(hand, slot, how).await?,
-        Command::PowerOff { slot, before_answer } => nodes::power_off(hand, slot, before_answer).await?,
-        Command::Pause(slot) => nodes::pause(&mut hand.stage(), slot)?,
-        Command::Start(slot) => nodes::start(&mut hand.stage(), slot)?,
-        Command::Unit(unit, state) => buyers::set_unit(&mut hand.stage(), &unit, state)?,
-        Command::Lead(slot) => nodes::lead(hand, slot).await?,
-        Command::Up(changes) => nodes::up(hand, &changes).await?,
-        Command::Mend => {
+
+        Action::Heal(id) => faults::heal(&mut hand.stage(), id.as_deref()),
+        Action::HealNode(node) => {
+            let mut stage = hand.stage();
+            faults::heal_node(&mut stage, slot(*node))?;
+            if nodes::process(&stage, slot(*node)) != "running" {
+                nodes::start(&mut stage, slot(*node))?;
+            }
+            Ok(format!("{node} runs, and no fault touches it"))
+        }
+        Action::HealAll => {
             faults::heal(&mut hand.stage(), None)?;
             buyers::revive(&mut hand.stage(), None);
-            nodes::up(hand, &[]).await?
+            nodes::up(hand, &[]).await
         }
-        Command::Wipe { slots, accepts_loss } => nodes::wipe(&mut hand.stage(), &slots, accepts_loss)?,
-        Command::Bootstrap { source, accepts_loss } => nodes::bootstrap(hand, source, accepts_loss).await?,
-        Command::Status => return Ok(frame::status(&hand.look())),
-        Command::Explain => {
-            let stage = hand.look();
-            let newest = stage.watch.stories(&stage.world).pop();
-            newest.map_or("No fault so far.".to_owned(), |it| {
-                [it.happened, it.concluded, it.noticed, it.safe].concat().join("\n")
-            })
+
+        Action::Failover(to) => {
+            let successor = to.map(slot).or_else(|| nodes::successor(&hand.look()));
+            let alone =
+                || Fail::state("no other node can lead", "none of them serves").next("heal, and try again");
+            nodes::lead(hand, successor.ok_or_else(alone)?).await
         }
-        Command::Sql { slot, text } => return sessions::script(hand, slot, &text).await,
-        Command::Write(slot) => return sessions::one_write(hand, slot).await,
-        Command::Cache { via, database, words } => return sessions::cache(hand, via, database, &words).await,
-        Command::Files(slot, verb) => return files::run(hand, slot, verb).await,
-        Command::Load(work) => return loads::run(hand, work).await,
-        Command::EndLoad => loads::end(&mut hand.stage()),
-        Command::Message(mishap, which) => messages::meddle(&mut hand.stage(), mishap, &which)?,
-        Command::Step(which) => messages::step(hand, &which).await?,
-        Command::Pass(ns) => {
+        Action::Wipe { nodes: named, accepts_loss } => nodes::wipe(
+            &mut hand.stage(),
+            &named.iter().copied().map(slot).collect::<Vec<_>>(),
+            *accepts_loss,
+        ),
+        Action::Bootstrap { node: Some(node), accepts_loss } => {
+            nodes::bootstrap(hand, slot(*node), *accepts_loss).await
+        }
+        Action::Bootstrap { .. } | Action::Refill(_) => {
+            Err(cannot(&format!("`{}`", action.command()), "it needs real nodes"))
+        }
+    }
+}
+
+async fn change(hand: &Hand, actions: &[Action], is_restart: bool) -> Res<String> {
+    let mut sentences = Vec::new();
+    for action in actions {
+        match execute(hand, action).await {
+            Ok(sentence) => sentences.push(sentence),
+            // It was down already.
+            Err(_) if is_restart && action.is_stop() => {}
+            Err(fail) => return Err(fail),
+        }
+        if is_restart {
+            nodes::await_restart(hand, action.is_stop()).await;
+        }
+    }
+    Ok(sentences.join(", "))
+}
+
+fn explain(hand: &Hand, count: usize) -> String {
+    let stage = hand.look();
+    let stories = stage.watch.stories(&stage.world);
+    let older = stories.len().saturating_sub(count);
+    let told: Vec<String> = stories
+        .into_iter()
+        .skip(older)
+        .map(|it| [it.happened, it.concluded, it.noticed, it.safe].concat().join("\n"))
+        .collect();
+    if told.is_empty() { "No fault so far.".to_owned() } else { told.join("\n\n") }
+}
+
+pub async fn carry_out(hand: &Hand, work: Work) -> Res<Value> {
+    let done = match work {
+        Work::Change { actions, is_restart } => change(hand, &actions, is_restart).await?,
+        Work::Up(changes) => nodes::up(hand, &changes).await?,
+        Work::Status => return Ok(health::status(&hand.look())),
+        Work::Explain(count) => explain(hand, count),
+        Work::Sql { slot, text } => return sessions::script(hand, slot, &text).await,
+        Work::Write(slot) => return sessions::one_write(hand, slot).await,
+        Work::Cache { via, database, words } => return sessions::cache(hand, via, database, &words).await,
+        Work::Files(slot, verb) => return files::run(hand, slot, verb).await,
+        Work::Load(work) => return loads::run(hand, work).await,
+        Work::EndLoad => loads::end(&mut hand.stage()),
+        Work::DropAll(fault) => faults::make(&mut hand.stage(), fault)?,
+        Work::Message(mishap, which) => messages::meddle(&mut hand.stage(), mishap, &which)?,
+        Work::Step(which) => messages::step(hand, &which).await?,
+        Work::Pass(ns) => {
             hand.sleep(ns).await;
             format!("{} ms have passed", ns / MS)
         }
@@ -325,19 +334,4 @@ pub fn exit_code(result: &Res<Value>) -> u8 {
     result
         .as_ref()
         .map_or_else(|fail| fail.code as u8, |result| result["exit"].as_u64().unwrap_or_default() as u8)
-}
-
-/// Runs a command, and writes it into the journal.
-pub async fn run(hand: &Hand, words: Vec<String>) -> Res<Value> {
-    let from_us = hand.now() / 1000;
-    let command = parse(&words, hand.look().leader())?;
-    let result = Box::pin(carry_out(hand, command)).await;
-    let (exit, document) = (exit_code(&result), result.clone().unwrap_or_else(|fail| fail.json()));
-    let entry = Entry { words, from_us, to_us: hand.now() / 1000, exit, result: document };
-    let mut stage = hand.stage();
-    if stage.journal.len() == JOURNAL_MAX {
-        stage.journal.pop_front();
-    }
-    stage.journal.push_back(entry);
-    result
 }

@@ -1,6 +1,6 @@
 //! Tells an action that was not carried out from a request that the cluster has refused.
 
-use crate::command::{self, Command};
+use crate::command::{self, Work};
 use crate::run::Action;
 use plait_words::fail::{Code, Res};
 use serde_json::Value;
@@ -15,8 +15,8 @@ fn is_request(action: &Action) -> bool {
     match action {
         Action::Sql { .. } | Action::Cache { .. } => true,
         Action::Command { text } => matches!(
-            command::check(text),
-            Ok(Command::Sql { .. } | Command::Write(_) | Command::Cache { .. } | Command::Files(..))
+            plait_words::command::split(text).and_then(|words| command::check(&words)),
+            Ok(Work::Sql { .. } | Work::Write(_) | Work::Cache { .. } | Work::Files(..))
         ),
         _ => false,
     }

@@ -1,12 +1,12 @@
 //! Faults of links, clocks and disks, under the names that the command line has for them.
 
 use crate::MS;
-use crate::command::{self, Command};
+use crate::command;
 use crate::messages::Which;
 use crate::stage::Stage;
 use plait_base::Slot;
 use plait_words::fail::{Fail, Res};
-use plait_words::fault::{Fault, Links, Target};
+use plait_words::fault::{Fault, Links};
 use plait_words::slot::Slot as Node;
 use plait_world::plan::FaultKind;
 use std::time::Duration;
@@ -32,7 +32,7 @@ pub fn ways(links: &str) -> Res<Vec<(Slot, Slot)>> {
 }
 
 /// Reads `drop-all`, which only the playground has.
-pub fn of_messages(words: &[&str]) -> Res<Standing> {
+pub fn of_messages(words: &[String]) -> Res<Standing> {
     Ok(Standing {
         text: format!("drop-all {}", words.join(" ")),
         drops: Some(Which::parse(words)?),
@@ -40,8 +40,8 @@ pub fn of_messages(words: &[&str]) -> Res<Standing> {
     })
 }
 
-/// The command that makes a fault in the simulated world.
-pub fn command(fault: &Fault) -> Res<Command> {
+/// The parts of a fault in the simulated world. A fault of processes has none.
+pub fn standing(fault: &Fault) -> Res<Standing> {
     let ways = |links: &Links| {
         links.ways().iter().map(|way| (command::slot(way.from), command::slot(way.to))).collect::<Vec<_>>()
     };
@@ -50,22 +50,11 @@ pub fn command(fault: &Fault) -> Res<Command> {
     };
     let on_nodes =
         |nodes: &[Node], kind: &dyn Fn(u8) -> FaultKind| nodes.iter().map(|slot| kind(slot.get())).collect();
-    let us = |span: &Duration| {
-        let ns = u64::try_from(span.as_nanos()).ok().filter(|ns| *ns <= crate::run::END_NS);
-        ns.map(|ns| ns / 1000).ok_or_else(|| command::wrong("a delay takes at most an hour"))
-    };
+    let us = |span: &Duration| command::nanoseconds(*span).map(|ns| ns / 1000);
 
     let mut standing = Standing { text: fault.text(), ..Standing::default() };
     match fault {
-        Fault::Kill(Target::Node(node)) => return Ok(Command::End(command::slot(*node), "killed")),
-        Fault::Stop(Target::Node(node)) => return Ok(Command::End(command::slot(*node), "stopped")),
-        Fault::Pause(Target::Node(node)) => return Ok(Command::Pause(command::slot(*node))),
-        Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) => {
-            return Err(command::wrong("it has only the three nodes, and the units of the buyers' site"));
-        }
-        Fault::PowerOff(node) => {
-            return Ok(Command::PowerOff { before_answer: false, slot: node.map(command::slot) });
-        }
+        Fault::Kill(_) | Fault::Stop(_) | Fault::Pause(_) | Fault::PowerOff(_) => {}
         Fault::Cut(links) => standing.kinds = on_links(links, &|from, to| FaultKind::OneWay { from, to }),
         Fault::Slow { links, delay, jitter } => {
             let (delay_us, jitter_us) = (us(delay)?, us(jitter)?);
@@ -85,7 +74,7 @@ pub fn command(fault: &Fault) -> Res<Command> {
             standing.kinds = on_nodes(nodes, &|node| FaultKind::SlowDisk { node, sync_us });
         }
     }
-    Ok(Command::Fault(standing))
+    Ok(standing)
 }
 
 pub fn make(stage: &mut Stage, mut fault: Standing) -> Res<String> {
@@ -121,6 +110,17 @@ pub fn planned(stage: &Stage) -> impl Iterator<Item = (usize, String, String)> {
         .world
         .standing()
         .filter_map(|(at, kind)| Some((at, format!("p{}", stage.watch.planned.get(at)?.id), kind.say())))
+}
+
+/// Ends the faults of a node's links, clock and disk.
+pub fn heal_node(stage: &mut Stage, slot: Slot) -> Res<()> {
+    let touches = |fault: &&Standing| {
+        let mut lossy = fault.loss.iter().flat_map(|(ways, _)| ways);
+        fault.kinds.iter().any(|kind| kind.slots().contains(&slot.get()))
+            || lossy.any(|(from, to)| [from, to].contains(&&slot))
+    };
+    let ids: Vec<String> = stage.faults.iter().filter(touches).map(|fault| fault.id.clone()).collect();
+    ids.iter().try_for_each(|id| heal(stage, Some(id)).map(drop))
 }
 
 /// Ends one fault, or all.

@@ -1,7 +1,7 @@
 //! Lists, reads and writes small files by their paths, as `plait files` does.
 
 use crate::clients::{Connection, refused};
-use crate::command::{Words, wrong};
+use crate::command::{cannot, wrong};
 use crate::stage::Hand;
 use plait_base::{Bytes, Slot};
 use plait_load::{Got, Service};
@@ -9,6 +9,7 @@ use plait_replica::tree::{Answer, Change, Entry, Errno, Ino, Kind, Query, Reques
 use plait_replica::{Reply, Request};
 use plait_scenario::{Answer as StepAnswer, FileCall};
 use plait_words::answer::ROWS_MAX;
+use plait_words::command::FilesVerb;
 use plait_words::fail::{Fail, Res};
 use serde_json::{Value, json};
 
@@ -29,15 +30,19 @@ pub enum Verb {
     Remove(String),
 }
 
-pub fn parse(words: &mut Words) -> Res<Verb> {
-    let mut word = |what: &str| words.word(what).map(str::to_owned);
-    Ok(match &*word("ls, cat, write, put or rm")? {
-        "ls" => Verb::List(word("a path").unwrap_or_default()),
-        "cat" => Verb::Read(word("a path")?),
-        "write" => Verb::Write { path: word("a path")?, text: word("a text")? },
-        "put" => Verb::Put { source: word("a file of the lab")?, path: word("a path")? },
-        "rm" => Verb::Remove(word("a path")?),
-        other => return Err(wrong(format!("'{other}' is none of ls, cat, write, put and rm"))),
+pub fn prepare(verb: &FilesVerb) -> Res<Verb> {
+    Ok(match verb.clone() {
+        FilesVerb::Ls { path } => Verb::List(path),
+        FilesVerb::Cat { path } => Verb::Read(path),
+        FilesVerb::Write { path, text } => Verb::Write { path, text },
+        FilesVerb::Put { from, to } => Verb::Put { source: from.to_string_lossy().into_owned(), path: to },
+        FilesVerb::Rm { path, recursive: false } => Verb::Remove(path),
+        _ => {
+            return Err(cannot(
+                "this command of `files`",
+                "it has ls, cat, write, put, and rm without --recursive",
+            ));
+        }
     })
 }
 

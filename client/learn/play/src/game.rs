@@ -1,9 +1,9 @@
 //! Plays a run: steps the world, begins each action at its time, and lets the tasks go on whenever there is news.
 
 use crate::failure::ActionFailure;
-use crate::run::{Action, END_NS, Run};
+use crate::run::{Action, Run};
 use crate::stage::{Deed, Hand, Stage, Task};
-use crate::{SECOND, challenge, command, lab, sessions, walkthrough};
+use crate::{END_NS, SECOND, challenge, command, journal, lab, sessions, walkthrough};
 use plait_words::fail::Res;
 use plait_world::world::World;
 use serde::Deserialize;
@@ -201,7 +201,7 @@ impl Game {
 
 async fn act(hand: &Hand, action: Action) -> Res<Value> {
     match action {
-        Action::Command { text } => command::run(hand, command::split(&text)?).await,
+        Action::Command { text } => journal::run(hand, plait_words::command::split(&text)?).await,
         Action::Sql { session, node, sql } => {
             Ok(json!({ "answers": sessions::sql(hand, Some(&session), command::slot(node), &sql).await? }))
         }

@@ -1,9 +1,9 @@
 //! Carries out a lab's steps on the simulated cluster, and fetches the documents for its checks.
 
-use crate::command::{self, Command};
+use crate::command::{self, Work};
 use crate::run::Action;
 use crate::stage::{Hand, Later, Stage};
-use crate::{MS, SECOND, files, loads, nodes, sessions};
+use crate::{MS, SECOND, files, journal, loads, nodes, sessions};
 use plait_base::Slot;
 use plait_lesson::facts::{self, Evidence, Figures};
 use plait_lesson::lab::{Check, Step, letter};
@@ -80,7 +80,7 @@ fn resolve(text: &str, leader: Option<Slot>) -> Res<Vec<String>> {
         "others" => Some(command::names(leader.others())),
         _ => None,
     };
-    Ok(command::split(text)?.iter().map(|word| fill(word, value)).collect())
+    Ok(plait_words::command::split(text)?.iter().map(|word| fill(word, value)).collect())
 }
 
 /// The command of a step that is not in a session.
@@ -106,9 +106,9 @@ pub fn fits(lab: &Lab) -> Res<()> {
         .try_fold(Default::default(), |settings, text| nodes::set(settings, text.get_ref()))?;
     let asked = lab.checks().chain(lab.all_steps().flat_map(|step| &step.until)).flat_map(|check| &check.ask);
     for text in lab.all_steps().flat_map(|step| step.plait.iter().chain(&step.play)).chain(asked) {
-        let command = command::parse(&resolve(text, None)?, Some(Slot::ALL[0]))
+        let command = command::check(&resolve(text, None)?)
             .map_err(|fail| refuse(format!("`{text}`: {}", fail.why)))?;
-        let is_script = matches!(command, Command::Cache { words, .. } if words.first().is_some_and(|name| name.eq_ignore_ascii_case("EVAL")));
+        let is_script = matches!(command, Work::Cache { words, .. } if words.first().is_some_and(|name| name.eq_ignore_ascii_case("EVAL")));
         if is_script && cfg!(target_family = "wasm") {
             return Err(refuse("EVAL needs Lua, which a browser lacks".to_owned()));
         }
@@ -187,9 +187,9 @@ async fn carry_out(hand: &Hand, step: &Step) -> Res<Value> {
     let words = words(step, hand.look().leader())?;
     if let Some(words) = words {
         if !step.background {
-            return command::run(hand, words).await;
+            return journal::run(hand, words).await;
         }
-        let later = hand.spawn(async |hand| command::run(&hand, words).await);
+        let later = hand.spawn(async |hand| journal::run(&hand, words).await);
         sitting(hand).background = Some(later);
     } else if let (Some(sql), Some(node)) = (&step.sql, step.node) {
         let answers = sessions::sql(hand, step.session.as_deref(), command::slot(node), sql).await?;
@@ -253,7 +253,7 @@ async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
 async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
     if let Some(text) = &check.ask {
         let words = resolve(text, hand.look().leader())?;
-        let command = command::parse(&words, hand.look().leader())?;
+        let command = command::prepare(&command::parse(&words)?, &command::finder(hand.look().leader()))?;
         let result = Box::pin(command::carry_out(hand, command)).await;
         let (exit, mut document) = (command::exit_code(&result), result?);
         document["exit"] = exit.into();

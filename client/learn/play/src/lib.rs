@@ -17,7 +17,9 @@ mod faults;
 mod files;
 mod frame;
 mod game;
+mod health;
 mod ids;
+mod journal;
 mod lab;
 mod loads;
 mod messages;
@@ -43,3 +45,5 @@ pub use walkthrough::run_of_scenario;
 /// Times are nanoseconds since the beginning of a run.
 const MS: u64 = 1_000_000;
 const SECOND: u64 = 1000 * MS;
+/// A run has at most an hour.
+const END_NS: u64 = 3600 * SECOND;

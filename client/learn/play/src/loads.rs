@@ -1,22 +1,21 @@
 //! Runs the workloads of `plait load` on the simulated clock, and lets their own judges give the verdict.
 
 use crate::clients::Client;
-use crate::command::{Words, wrong};
-use crate::run::END_NS;
+use crate::command::{cannot, nanoseconds, node, wrong};
 use crate::stage::{Hand, Later, Stage};
 use crate::{MS, SECOND, buyers, probes};
 use plait_base::Slot;
 use plait_load::orders::{Book, Orders};
 use plait_load::{Draws, End, Lock, Outcome, Service, Settings, Workload};
 use plait_story::Witness;
+use plait_words::command::{LoadVerb, ProbeVerb};
 use plait_words::fail::{Code, Fail, Res};
+use plait_words::slot::FindLeader;
 use plait_words::text::count;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::rc::Rc;
 
-/// An order is a row and a key, and each tenth is a file too. So these make 100 writes a second.
-const ORDERS_PER_SECOND: u64 = 48;
 const RATE_MAX: u64 = 500;
 /// After this time the shop's orders are checked and removed, so that memory does not grow.
 pub const ROUND_NS: u64 = 60 * SECOND;
@@ -30,38 +29,45 @@ pub enum Work {
     Cache { span_ns: u64 },
 }
 
-pub fn parse(verb: &str, words: &mut Words) -> Res<Work> {
-    let span_ns = words.span("--for", END_NS)?;
-    Ok(match (verb, words.word("a workload").unwrap_or("shop")) {
-        ("load", "buyers") => Work::Buyers {
-            span_ns,
-            rate: words.number("--rate", plait_load::buyers::RATE.into(), 1..=RATE_MAX)?,
-            has_one_writer: words.flag("--one-writer"),
+fn at_most(option: &str, value: u32, max: u64) -> Res<u64> {
+    Some(value.into())
+        .filter(|value| *value <= max)
+        .ok_or_else(|| wrong(format!("{option}: it takes at most {max}")))
+}
+
+pub fn prepare_load(verb: &LoadVerb) -> Res<Work> {
+    let rate = |rate: u32| at_most("--rate", rate, RATE_MAX);
+    Ok(match verb {
+        LoadVerb::Buyers(args) => Work::Buyers {
+            span_ns: nanoseconds(args.span)?,
+            rate: rate(args.rate)?,
+            has_one_writer: args.one_writer,
         },
-        ("load", "shop") => {
-            Work::Shop { span_ns, rate: words.number("--rate", ORDERS_PER_SECOND, 1..=RATE_MAX)? }
+        LoadVerb::Shop(args) => Work::Shop { span_ns: nanoseconds(args.span)?, rate: rate(args.rate)? },
+        LoadVerb::Bank { load, accounts } => Work::Bank {
+            span_ns: nanoseconds(load.span)?,
+            rate: load.rate.map_or(Ok(RATE_MAX), rate)?,
+            clients: at_most("--clients", load.clients, 64)?,
+            accounts: (*accounts).into(),
+        },
+        LoadVerb::Counter { .. } => {
+            return Err(cannot("`load counter`", "it has load buyers, load shop and load bank"));
         }
-        ("load", "bank") => Work::Bank {
-            span_ns,
-            rate: words.number("--rate", 100, 1..=RATE_MAX)?,
-            clients: words.number("--clients", 6, 1..=64)?,
-            accounts: words.number("--accounts", 100, 2..=10_000)?,
+    })
+}
+
+pub fn prepare_probe(verb: &ProbeVerb, leader: FindLeader) -> Res<Work> {
+    Ok(match verb {
+        ProbeVerb::Reads { write, read, rounds } => Work::Reads {
+            writer: node(write, leader)?,
+            reader: node(read, leader)?,
+            rounds: at_most("--rounds", *rounds, 1000)?,
         },
-        ("probe", "reads") => Work::Reads {
-            writer: words.node_of("--write")?.unwrap_or(Slot::ALL[0]),
-            reader: words.node_of("--read")?.unwrap_or(Slot::ALL[2]),
-            rounds: words.number("--rounds", 20, 1..=1000)?,
+        ProbeVerb::Cashiers { first, second, tries } => Work::Cashiers {
+            tries: at_most("--tries", *tries, 1000)?,
+            nodes: [node(first, leader)?, node(second, leader)?],
         },
-        ("probe", "cashiers") => Work::Cashiers {
-            tries: words.number("--tries", 30, 1..=1000)?,
-            nodes: [words.node()?, words.node()?],
-        },
-        ("probe", "cache") => Work::Cache { span_ns },
-        _ => {
-            return Err(wrong(
-                "it has load buyers, load shop, load bank, probe reads, probe cashiers and probe cache",
-            ));
-        }
+        ProbeVerb::Cache { span } => Work::Cache { span_ns: nanoseconds(*span)? },
     })
 }
 

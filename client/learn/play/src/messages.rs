@@ -77,8 +77,8 @@ pub enum Which {
 }
 
 impl Which {
-    pub fn parse(words: &[&str]) -> Res<Which> {
-        match *words {
+    pub fn parse(words: &[String]) -> Res<Which> {
+        match words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
             [number] if let Ok(number) = number.parse() => Ok(Which::Number(number)),
             [kind] if Message::KINDS.contains(&kind) => Ok(Which::Kind(kind.to_owned(), Vec::new())),
             [kind, links] if Message::KINDS.contains(&kind) => {

@@ -177,12 +177,28 @@ pub async fn lead(hand: &Hand, to: Slot) -> Res<String> {
     if leads { Ok(format!("{to} leads")) } else { Err(refuse("it was not elected within a second")) }
 }
 
+/// A node that serves and does not lead.
+pub fn successor(stage: &Stage) -> Option<Slot> {
+    stage
+        .world
+        .plan()
+        .slots()
+        .iter()
+        .copied()
+        .find(|slot| stage.leader() != Some(*slot) && stage.serves(*slot))
+}
+
+/// Waits while a node of a restart is down, or until it serves again.
+pub async fn await_restart(hand: &Hand, is_down: bool) {
+    if is_down { hand.sleep(RESTART_NS).await } else { drop(all_serve(hand).await) }
+}
+
 async fn all_serve(hand: &Hand) -> String {
     let serves = |stage: &Stage| {
         stage.world.plan().slots().iter().all(|slot| stage.serves(*slot) || stage.is_cut_off(*slot))
     };
     hand.until_true(SERVES_NS_MAX, serves).await;
-    crate::frame::notice(&hand.look()).1
+    crate::health::notice(&hand.look()).1
 }
 
 fn unsafe_way(what: &str, why: &str, next: String) -> Fail {

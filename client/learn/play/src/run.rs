@@ -1,6 +1,6 @@
 //! A run is a beginning, and a person's actions with their times. A link holds one, and so does a saved plan.
 
-use crate::SECOND;
+use crate::END_NS;
 use crate::walkthrough::ScenarioFiles;
 use plait_lesson::{Lab, folder};
 use plait_words::fail::{Fail, Res};
@@ -12,7 +12,6 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-pub const END_NS: u64 = 3600 * SECOND;
 pub const BYTES_MAX: usize = 1 << 20;
 const ACTIONS_MAX: usize = 2000;
 /// The simulator's workloads that send scripts to the cache.

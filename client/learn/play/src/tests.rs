@@ -353,7 +353,7 @@ fn the_cache_and_the_files_answer_on_any_node() {
 #[test]
 fn bad_input_is_refused_with_a_reason() {
     let mut learner = Learner::new(json!({}));
-    let commands = "|kill|kill n4|kill n1 n2|start n1|cut 'n1|slow n1-n2 --delay 9y|message drop 1|step nothing|load shop --rate 0|wipe n1|\
+    let commands = "|kill|kill n4|kill n1 n7|start n1|cut 'n1|slow n1-n2 --delay 9y|message drop 1|step nothing|load shop --rate 0|wipe n1|\
         up --set nodes=1|files cat var|files write a b|cache|cache SUBSCRIBE a|heal f9|bootstrap --node n1|site up";
     for text in commands.split('|') {
         assert!(learner.command(text)["failure"]["why"].is_string(), "{text}");

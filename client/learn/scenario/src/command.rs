@@ -1,15 +1,15 @@
 //! The lines that begin with `$`: faults, and the commands that undo them.
 
 use crate::Place;
+use plait_words::command::{self, Action, Change, Command as Typed, Simulated, cannot};
 use plait_words::fail::{Fail, Res, nearest};
-use plait_words::fault::{Fault, Target, WORDS, word_of};
-use plait_words::slot::{Slot, without_roles};
+use plait_words::fault::{Fault, Target, WORDS};
+use plait_words::slot::Slot;
 use plait_words::text::quoted;
 use std::fmt;
 
 const OTHER_WORDS: [&str; 7] = ["start", "resume", "restart", "heal", "up", "failover", "expire"];
-const OF_ONE_SERVER: [&str; 10] =
-    ["kill", "stop", "pause", "power-off", "start", "resume", "restart", "heal", "up", "expire"];
+const MOMENTS: &str = "a fault inside the next step takes --before-commit, --in-commit or --before-reply";
 
 /// A moment inside a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -44,16 +44,12 @@ impl fmt::Display for Moment {
     }
 }
 
-/// One thing that a driver does to its cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Action {
-    Fault(Fault),
-    /// Starts or resumes a node. Nothing happens to one that runs.
-    Start(Slot),
-    /// Ends one fault of links, clocks or disks, or all of them.
-    Heal(Option<String>),
-    /// Moves the cache's primary to this node. On Plait's own cache, that is the leader.
-    Failover(Slot),
+enum Meaning {
+    Change(Change),
+    /// Starts and resumes all nodes.
+    Up,
+    Expire(String),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -63,6 +59,7 @@ pub struct Command {
     pub words: Vec<String>,
     /// `None` if it comes between two steps.
     pub moment: Option<Moment>,
+    meaning: Meaning,
 }
 
 fn unreadable(why: impl Into<String>) -> Fail {
@@ -71,145 +68,171 @@ fn unreadable(why: impl Into<String>) -> Fail {
 
 fn unknown(verb: &str) -> Fail {
     let known = [&WORDS[..], &OTHER_WORDS].concat();
-    let next = match (verb, nearest(verb, known.iter().copied())) {
-        ("sql" | "cache" | "files", _) => format!("write a step instead: ada:{verb}> …"),
-        ("sleep" | "wait", _) => {
+    let next = match (command::name_of(verb).unwrap_or(verb), nearest(verb, known.iter().copied())) {
+        (service @ ("sql" | "cache" | "files"), _) => format!("write a step instead: ada:{service}> …"),
+        ("sleep" | "wait" | "step", _) => {
             "a fault needs no wait; to let time pass, write a step: ada> DO SLEEP(2)".to_owned()
         }
         ("aim", _) => "put the fault above its step: $ kill leader --before-reply".to_owned(),
         (_, Some(near)) => format!("did you mean {near}?"),
         (_, None) => "use one of them".to_owned(),
     };
-    Fail::usage(
-        format!("a scenario has no command '{verb}'"),
-        format!("its commands are {}", known.join(", ")),
-    )
-    .next(next)
+    cannot("a scenario", verb, format!("its commands are {}", known.join(", "))).next(next)
 }
 
-/// Reads `n1 n2`, `n1,n2` or `all`.
-fn nodes(verb: &str, operands: &[&str]) -> Res<Vec<Slot>> {
-    if let Some(option) = operands.iter().find(|word| word.starts_with('-')) {
-        return Err(unreadable(format!("'{option}' has no meaning there"))
-            .next("a fault inside the next step takes --before-commit, --in-commit or --before-reply"));
-    }
+fn meaning(words: &[String]) -> Res<Meaning> {
+    let verb =
+        words.first().ok_or_else(|| unreadable("it is empty").next("name a fault, as in: $ kill leader"))?;
+    let name = command::name_of(verb)
+        .filter(|name| !["sql", "cache", "files"].contains(name))
+        .ok_or_else(|| unknown(verb))?;
 
-    match operands {
-        [] => Err(unreadable("it lacks a node").next(format!("name one, as in: $ {verb} n1"))),
-        ["all"] => Ok(Slot::ALL.to_vec()),
-        _ => operands.iter().flat_map(|list| list.split(',')).map(str::parse).collect(),
+    match Typed::parse(words) {
+        Ok(Typed::Change(change)) => Ok(Meaning::Change(change)),
+        Ok(Typed::Up { set }) if set.is_empty() => Ok(Meaning::Up),
+        Ok(Typed::Simulated(Simulated::Expire { key })) => Ok(Meaning::Expire(key)),
+        Ok(_) => Err(unknown(verb)),
+        Err(_) if name == "up" => {
+            Err(unreadable("`up` starts all nodes").next("for one of them: $ start NODE"))
+        }
+        Err(fail)
+            if words
+                .iter()
+                .any(|word| word.starts_with("--") && fail.what.contains(&format!("argument '{word}'"))) =>
+        {
+            Err(Fail { next: vec![MOMENTS.to_owned()], ..fail })
+        }
+        Err(fail) => Err(fail),
     }
 }
 
-/// The words of a command, without `plait`.
-pub(crate) fn split(text: &str) -> Res<Vec<String>> {
-    let mut words = shlex::split(text).ok_or_else(|| unreadable("a quote is not closed").next("close it"))?;
-    if words.first().is_some_and(|word| word == "plait") {
-        words.remove(0);
+/// The actions that a driver gets for one of a command. A start leaves a node alone that runs, and resumes a paused one.
+fn for_driver(action: Action, leader: Slot) -> Res<Vec<Action>> {
+    let refusal = |why: &str, next: &str| Err(cannot("a scenario", &action.command(), why).next(next));
+    match action {
+        _ if action.units().is_some() => {
+            refusal("it has the three nodes, and no site", "name a node: n1, n2 or n3")
+        }
+        Action::Wipe { .. } | Action::Bootstrap { .. } | Action::Refill(_) => {
+            refusal("its nodes keep their disks", "try it in the playground: plait play")
+        }
+        Action::PowerOffBeforeAnswer(_) => {
+            refusal("it makes a fault inside a step in another way", "write --before-reply")
+        }
+
+        Action::Resume(node) => Ok(vec![Action::Start(node)]),
+        Action::HealAll => Ok([Action::Heal(None)].into_iter().chain(Slot::ALL.map(Action::Start)).collect()),
+        Action::Failover(None) => Ok(vec![Action::Failover(leader.others().next())]),
+        other => Ok(vec![other]),
     }
-    Ok(words)
 }
 
 impl Command {
     /// Reads the text after `$`.
     pub fn parse(place: Place, text: &str) -> Res<Command> {
-        let mut words = split(text)?;
-        let at = words.iter().position(|word| Moment::parse(word).is_some());
-        let moment = at.and_then(|at| Moment::parse(&words.remove(at)));
-        if words.is_empty() {
-            return Err(unreadable("it is empty").next("name a fault, as in: $ kill leader"));
-        }
-        if moment.is_some() && OTHER_WORDS.contains(&&*words[0]) {
-            return Err(unreadable("only a fault can come inside a step").next("put it after the step"));
+        Command::of_words(place, command::split(text)?)
+    }
+
+    pub fn of_words(place: Place, mut words: Vec<String>) -> Res<Command> {
+        // The cache may have any key, also one that looks like an option.
+        if let [verb, key] = &words[..]
+            && verb == "expire"
+        {
+            return Ok(Command { meaning: Meaning::Expire(key.clone()), place, words, moment: None });
         }
 
-        let command = Command { place, words, moment };
-        command.actions(Slot::ALL[0])?;
+        let at = words.iter().position(|word| Moment::parse(word).is_some());
+        let moment = at.and_then(|at| Moment::parse(&words.remove(at)));
+        let command = Command { meaning: meaning(&words)?, place, words, moment };
+
+        if moment.is_some() && !WORDS.contains(&command.name()) {
+            return Err(unreadable("only a fault can come inside a step").next("put it after the step"));
+        }
+        if matches!(&command.meaning, Meaning::Change(it @ (Change::Start { .. } | Change::Resume { .. })) if it.role().is_some())
+        {
+            return Err(unreadable("a role names the node that has it now, and not the one that has failed")
+                .next("name the node, or start all of them: $ up"));
+        }
+        command.sample_actions()?;
         Ok(command)
+    }
+
+    /// Its one name, whichever spelling it has.
+    pub fn name(&self) -> &'static str {
+        command::name_of(&self.words[0]).expect("it has been parsed")
     }
 
     /// The key of `$ expire`.
     pub fn expired_key(&self) -> Option<&str> {
-        self.words.get(1).filter(|_| self.words[0] == "expire").map(String::as_str)
+        if let Meaning::Expire(key) = &self.meaning { Some(key) } else { None }
+    }
+
+    /// True for a failover that names the new primary.
+    pub fn names_successor(&self) -> bool {
+        matches!(self.meaning, Meaning::Change(Change::Failover { to: Some(_), .. } | Change::Lead { .. }))
     }
 
     /// Its actions where there is only one server. `leader`, `n1` and `all` name that.
     pub fn actions_on_one_server(&self) -> Res<Vec<Action>> {
         let server = Slot::ALL[0];
-        let verb = word_of(&self.words[0]).unwrap_or(&self.words[0]);
-        let names_server = |word: &String| ["leader", "n1", "all", "site"].contains(&&**word);
-        let is_for_server = ["heal", "expire"].contains(&verb) || self.words[1..].iter().all(names_server);
-        if !OF_ONE_SERVER.contains(&verb) || !is_for_server {
-            return Err(Fail::usage(
-                format!("`{}` needs a cluster", self.words.join(" ")),
-                "innodb is one server",
-            )
-            .next("end that server with `$ kill n1`, and start it with `$ up`")
-            .next("for three nodes: --like galera"));
-        }
+        let is_for_all = self.meaning == Meaning::Up
+            || ["heal", "mend"].contains(&self.name())
+            || self.words.contains(&"all".to_owned());
 
-        let mut actions = self.actions(server)?;
-        actions.retain(|action| match action {
-            Action::Start(node) | Action::Fault(Fault::PowerOff(Some(node))) => *node == server,
-            Action::Fault(Fault::Kill(target) | Fault::Stop(target) | Fault::Pause(target)) => {
-                *target == Target::Node(server)
+        let mut actions = Vec::new();
+        for action in self.actions(server)? {
+            let node = match &action {
+                Action::Start(node) | Action::HealNode(node) => Some(*node),
+                Action::Fault(fault) if let Some(Target::Node(node)) = fault.target() => Some(node),
+                Action::Heal(_) | Action::Fault(Fault::PowerOff(None)) => Some(server),
+                _ => None,
+            };
+            match node {
+                Some(node) if node == server && action == Action::HealNode(node) => {
+                    actions.push(Action::Start(node))
+                }
+                Some(node) if node == server => actions.push(action),
+                Some(_) if is_for_all => {}
+                _ => {
+                    return Err(Fail::usage(
+                        format!("`{}` needs a cluster", self.words.join(" ")),
+                        "innodb is one server",
+                    )
+                    .next("end that server with `$ kill n1`, and start it with `$ up`")
+                    .next("for three nodes: --like galera"));
+                }
             }
-            _ => true,
-        });
+        }
         Ok(actions)
     }
 
     /// True if its meaning depends on which node leads.
     pub fn needs_leader(&self) -> bool {
-        if self.expired_key().is_some() {
-            return false;
+        match &self.meaning {
+            Meaning::Change(change) => {
+                matches!(change, Change::Failover { to: None, .. }) || change.role().is_some()
+            }
+            Meaning::Up | Meaning::Expire(_) => false,
         }
-        self.words == ["failover", "cache"]
-            || self.words.iter().any(|word| without_roles(word, Slot::ALL[0]).is_some())
     }
 
     /// Its actions, given that `leader` leads.
     pub fn actions(&self, leader: Slot) -> Res<Vec<Action>> {
-        let resolve = |word: &String| without_roles(word, leader).unwrap_or_else(|| word.clone());
-        let resolved: Vec<String> = self.words.iter().map(resolve).collect();
-        let words: Vec<&str> = resolved.iter().map(String::as_str).collect();
-        let fault = |words: &[&str]| Fault::parse(words, &|_| None).map(Action::Fault);
-        let restart = |node| [Action::Fault(Fault::Stop(Target::Node(node))), Action::Start(node)];
-
-        let verb = word_of(words[0]).unwrap_or(words[0]);
-        match (verb, &words[1..]) {
-            ("power-off", ["all" | "site"]) => Ok(vec![fault(&words)?]),
-            ("kill" | "stop" | "pause" | "power-off", operands) => {
-                nodes(verb, operands)?.iter().map(|node| fault(&[verb, &node.to_string()])).collect()
+        match &self.meaning {
+            Meaning::Change(change) => {
+                let actions =
+                    change.actions(&|_| Ok(leader))?.into_iter().map(|action| for_driver(action, leader));
+                Ok(actions.collect::<Res<Vec<_>>>()?.concat())
             }
-            _ if WORDS.contains(&verb) => Ok(vec![fault(&words)?]),
-            ("start" | "resume", _) if self.needs_leader() => {
-                Err(unreadable("a role names the node that has it now, and not the one that has failed")
-                    .next("name the node, or start all of them: $ up"))
-            }
-            ("start" | "resume", operands) => {
-                Ok(nodes(verb, operands)?.into_iter().map(Action::Start).collect())
-            }
-            ("restart", operands) => Ok(nodes(verb, operands)?.into_iter().flat_map(restart).collect()),
-            ("expire", [_]) => Ok(Vec::new()),
-            ("expire", _) => Err(unreadable("it takes one key of the cache").next("$ expire hits")),
-            ("up", []) => Ok(Slot::ALL.map(Action::Start).to_vec()),
-            ("heal", []) => Ok(vec![Action::Heal(None)]),
-            ("heal", ["--all" | "all"]) => {
-                Ok([Action::Heal(None)].into_iter().chain(Slot::ALL.map(Action::Start)).collect())
-            }
-            ("heal", [id]) => Ok(vec![Action::Heal(Some((*id).to_owned()))]),
-            ("failover", ["cache"]) => Ok(leader.others().take(1).map(Action::Failover).collect()),
-            ("failover", ["cache", "--to", node]) => Ok(vec![Action::Failover(node.parse()?)]),
-            ("failover", _) => {
-                Err(unreadable("it takes `cache`, and perhaps a node").next("$ failover cache --to n2"))
-            }
-            ("up", _) => Err(unreadable("`up` starts all nodes").next("for one of them: $ start NODE")),
-            ("heal", operands) => {
-                Err(unreadable(format!("'{}' has no meaning there", operands.join(" "))).next("leave it out"))
-            }
-            _ => Err(unknown(verb)),
+            Meaning::Up => Ok(Slot::ALL.map(Action::Start).to_vec()),
+            Meaning::Expire(_) => Ok(Vec::new()),
         }
+    }
+
+    /// Its actions with some leader that makes sense of it, to check it before a cluster runs.
+    pub fn sample_actions(&self) -> Res<Vec<Action>> {
+        let [first, second, third] = Slot::ALL;
+        self.actions(first).or_else(|_| self.actions(second)).or_else(|_| self.actions(third))
     }
 }
 

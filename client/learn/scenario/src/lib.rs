@@ -30,7 +30,7 @@ mod variables;
 
 pub use answer::{Answer, Row, row_text};
 pub use call::{Call, FileCall};
-pub use command::{Action, Command, Moment};
+pub use command::{Command, Moment};
 pub use data::{Contents, Data, KnownTable};
 pub use driver::{ConnectionId, Driver, Patience};
 pub use expected::Expected;
@@ -38,6 +38,7 @@ pub use forbidden::Forbidden;
 pub use history::{Event, Mismatch};
 pub use parse::BYTES_MAX;
 pub use plait_load::Service;
+pub use plait_words::command::Action;
 pub use plait_words::like::Like;
 pub use runner::Runner;
 pub use scenario::{Item, Place, Placement, SERVER, SYNC_WAIT, Scenario, Step};

@@ -7,8 +7,7 @@ use crate::scenario::{service_named, usual_service};
 use crate::sources::Sources;
 use crate::variables::Passing;
 use crate::{
-    Answer, Command, Expected, Forbidden, Item, Place, Placement, Scenario, Service, Step, call, command,
-    pitfalls,
+    Answer, Command, Expected, Forbidden, Item, Place, Placement, Scenario, Service, Step, call, pitfalls,
 };
 use plait_wire::mysql::split::Splitter;
 use plait_words::fail::{Fail, Res};
@@ -272,7 +271,7 @@ impl<'a> Parser<'a> {
     }
 
     fn command(&mut self, place: &Place, text: &str) -> Res<()> {
-        let words = command::split(text)?;
+        let words = plait_words::command::split(text)?;
         if words.len() > 1 && words[0] == "up" && words[1].starts_with('-') {
             return self.settings(place, &words[1..]);
         }

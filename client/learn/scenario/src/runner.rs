@@ -228,7 +228,7 @@ impl<D: Driver> Runner<D> {
 
         for action in self.actions(command).await? {
             self.driver.act(&action).await.map_err(locate)?;
-            if command.words[0] == "restart" {
+            if command.name() == "restart" {
                 self.driver.settle().await.map_err(locate)?;
             }
         }

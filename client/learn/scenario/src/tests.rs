@@ -152,7 +152,7 @@ fn a_step_is_divided_wherever_another_session_could_tell() {
 fn a_wrong_line_is_refused_with_its_number_and_its_cause() {
     for (lines, cause) in [
         ("$ kil leader", "did you mean kill?"),
-        ("$ kill", "lacks a node"),
+        ("$ kill", "not provided: <NODE>"),
         ("$ kill n4", "no node 'n4'"),
         ("$ kill n1 --after-commit", "--before-reply"),
         ("$ kill n1 --before-reply", "no step follows"),

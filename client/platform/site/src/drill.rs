@@ -13,7 +13,6 @@ pub use judge::Row;
 use crate::description::Kind;
 use crate::layout::Layout;
 use crate::machine::WebNode;
-use crate::scale;
 use crate::status::{self, Status};
 use crowd::Crowd;
 use plait_control::context::Context;
@@ -148,7 +147,8 @@ impl Round<'_> {
     /// Makes the fault with this number, and undoes it.
     async fn one(&self, (id, of): (u32, usize), target: &str, deed: Deed) -> Res<Made> {
         let (quiet, run, crowd, ledger) = (self.run.ctx.silent(), self.run, self.crowd, &self.trial.ledger);
-        let aim = target.parse().map_or_else(|_| Target::Units(scale::units(target)), Target::Node);
+        let aim =
+            target.parse().map_or_else(|_| Target::Units(plait_words::unit::units(target)), Target::Node);
         let fault = deed.to(aim).expect("only nodes are cut off");
         let mend = Mend::before(&quiet, fault.clone()).await?;
         run.on_failure(&mend).and_then(|()| run.on_failure(&LetPay {}))?;

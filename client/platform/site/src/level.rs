@@ -47,14 +47,6 @@ fn inherited(value: impl Fn(&str) -> Option<String>) -> impl Iterator<Item = (St
     INHERITED.iter().filter_map(move |name| Some(((*name).to_owned(), value(name)?)))
 }
 
-/// True if a unit of a site could have this name, or a web node.
-pub fn is_unit_name(name: &str) -> bool {
-    let level = name.trim_end_matches(|c: char| c.is_ascii_digit());
-    name.contains('/')
-        || WebNode::named(name).is_some()
-        || ["cdn", "lb", "dns", "network", "epmd", "prometheus", "jaeger", "traces"].contains(&level)
-}
-
 /// The configuration files of a unit.
 pub fn files_of(layout: &Layout, name: &str) -> Vec<PathBuf> {
     let dir = layout.unit_dir(name);

@@ -32,4 +32,4 @@ pub mod variables;
 pub mod visitors;
 pub mod web;
 
-pub use level::{files_of, is_unit_name};
+pub use level::files_of;

@@ -8,8 +8,7 @@ use plait_control::slot::Slot;
 use serde::{Serialize, Serializer};
 use std::fmt;
 
-/// Largest number of web nodes. With it every machine has a name of two characters, which the shop's tables rely on.
-pub const WEB_MAX: u8 = 9;
+pub use plait_words::unit::WEB_MAX;
 
 /// One of the web nodes `w1` to `w9`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +67,7 @@ pub enum Machine {
 impl Machine {
     /// The names of the units that answer a request, in the order in which it passes them.
     pub fn units(self) -> [String; 3] {
-        ["gateway", "nginx", "php"].map(|level| format!("{self}/{level}"))
+        plait_words::unit::of_machine(&self.to_string())
     }
 
     /// The three nodes, and then this many web nodes.

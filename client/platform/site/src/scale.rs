@@ -207,9 +207,3 @@ async fn steps(run: &Run<'_>, change: Change, began: Instant) -> Res<Scaled> {
     });
     Ok(Scaled { status: status.await?, added, removed, took: began.elapsed() })
 }
-
-/// The unit with this name, or the units of a web node such as `w2`.
-pub fn units(name: &str) -> unit::Units {
-    let members = WebNode::named(name).map_or_else(|| vec![name.to_owned()], |web| web.units().into());
-    unit::Units { name: name.to_owned(), members }
-}

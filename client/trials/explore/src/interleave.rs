@@ -99,17 +99,19 @@ impl Interleaving<'_> {
 
     fn command(&self, verb: &str, fault: PlannedFault) -> Command {
         let node = fault.node.map_or("all".to_owned(), |node| node.to_string());
-        let words = match verb {
+        let moment = fault.moment.map(|moment| moment.to_string());
+        let mut words = match verb {
             "heal" => vec![verb],
             "slow" => vec![verb, &node, SLOW_DELAY],
             _ => vec![verb, &node],
         };
-        Command { moment: fault.moment, ..self.command_of(&words) }
+        words.extend(moment.as_deref());
+        self.command_of(&words)
     }
 
     fn command_of(&self, words: &[&str]) -> Command {
         let words = words.iter().map(|word| (*word).to_owned()).collect();
-        Command { place: self.step(0, 0).place.clone(), words, moment: None }
+        Command::of_words(self.step(0, 0).place.clone(), words).expect("exploring writes only sound commands")
     }
 
     /// One server is started again at once, as a service manager would do.

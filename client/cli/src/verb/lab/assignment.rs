@@ -49,7 +49,7 @@ pub struct Program {
     /// A number, an id, or the folder of an assignment
     pub(super) lab: String,
     /// The solution: a command, or a file such as checkout.py [default: python3 with the starter's file in this directory]
-    #[arg(last = true, value_name = "COMMAND")]
+    #[arg(value_name = "COMMAND")]
     command: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use crate::fail::{Fail, Res};
 use crate::home::{Lock, Place};
 use crate::supervise::plan;
 use crate::supervise::talk::{Deed, Done};
-use plait_load::buyers::{UNITS, UnitState};
+use plait_words::unit::{MODELLED as UNITS, UnitState};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;

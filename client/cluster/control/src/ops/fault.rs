@@ -10,7 +10,7 @@ use crate::service::Services;
 use crate::slot::Slot;
 use crate::supervise::talk::{self, Ask, Deed, Done};
 use plait_library::{DiskRule, LinkRule};
-pub use plait_words::fault::{DELAY, Fault, LOSS, Links, RATE, SHIFT, SYNC_DELAY, Target, WORDS, word_of};
+pub use plait_words::fault::{Fault, Links, Target, WORDS, word_of};
 use std::time::Duration;
 
 /// Timeout for the supervisor's answer. The supervisor itself waits up to 2 s for the nodes to confirm.

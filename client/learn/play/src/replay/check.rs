@@ -2,11 +2,11 @@
 //!
 //! Invariant: each action succeeds, or gets an error or a warning with its line.
 
-use crate::command;
 use crate::failure::ActionFailure;
 use crate::playground::begin;
-use crate::run::{Action, END_NS, Saved, bug_of};
+use crate::run::{Action, Saved, bug_of};
 use crate::stage::Stage;
+use crate::{END_NS, command};
 use plait_words::fail::Fail;
 use plait_world::plan::Plan;
 use plait_world::zoo;
@@ -114,7 +114,9 @@ pub fn check(plan: &Plan, file: &str, text: &str) -> Result<Vec<String>, String>
 
     for written in actions.iter().filter(|written| !may_fail(written)) {
         if let Action::Command { text } = &written.action {
-            command::check(text).map_err(|fail| written.message(&format!("{}: {}", fail.what, fail.why)))?;
+            plait_words::command::split(text)
+                .and_then(|words| command::check(&words))
+                .map_err(|fail| written.message(&format!("{}: {}", fail.what, fail.why)))?;
         }
     }
 

@@ -1,8 +1,8 @@
 //! Makes a scenario's faults in the simulated world, and waits for the cluster's reaction.
 
-use crate::command::{self, Command};
+use crate::command;
 use crate::stage::{Hand, Stage};
-use crate::{MS, SECOND, faults, nodes};
+use crate::{MS, SECOND, nodes};
 use plait_base::{Room, Slot};
 use plait_scenario::Action;
 use plait_words::fail::Res;
@@ -14,21 +14,20 @@ const FAILOVER_TRIES: u32 = 5;
 pub const REACTION_NS_MAX: u64 = 5 * SECOND;
 
 pub async fn act(hand: &Hand, action: &Action) -> Res<()> {
-    let command = match action {
-        Action::Fault(fault) => faults::command(fault)?,
-        Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "running" => {
-            return Ok(());
-        }
+    match action {
+        Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "running" => Ok(()),
         Action::Start(node) if nodes::process(&hand.look(), command::slot(*node)) == "crashed" => {
             // The world itself starts a node that has stopped because of its disk.
             hand.until_true(REACTION_NS_MAX, |stage| is_awake(stage, command::slot(*node))).await;
-            return Ok(());
+            Ok(())
         }
-        Action::Start(node) => Command::Start(command::slot(*node)),
-        Action::Heal(id) => Command::Heal(id.clone()),
-        Action::Failover(node) => return fail_over(hand, command::slot(*node)).await,
-    };
-    Box::pin(command::carry_out(hand, command)).await.map(drop)
+        Action::HealNode(node) => {
+            crate::faults::heal_node(&mut hand.stage(), command::slot(*node))?;
+            Box::pin(act(hand, &Action::Start(*node))).await
+        }
+        Action::Failover(Some(node)) => fail_over(hand, command::slot(*node)).await,
+        _ => Box::pin(command::execute(hand, action)).await.map(drop),
+    }
 }
 
 /// A node that has just started may not be elected at once, so the leader is asked several times, as `plait failover` does.

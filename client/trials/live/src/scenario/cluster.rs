@@ -7,7 +7,8 @@ use plait_control::fail::{Fail, Res};
 use plait_control::faults::{self, Way};
 use plait_control::health::{Probe, States};
 use plait_control::mysql;
-use plait_control::ops::{failover, fault, node};
+use plait_control::ops::execute::{Executed, execute};
+use plait_control::ops::failover;
 use plait_control::ports::local;
 use plait_control::real::health::Report;
 use plait_control::service::{Services, SqlSession};
@@ -148,20 +149,23 @@ impl LiveCluster {
 
     pub async fn act(&mut self, action: &Action) -> Res<()> {
         let ctx = &self.ctx;
-        match action {
-            Action::Fault(fault) => fault::make(ctx, fault).await.map(drop),
-            Action::Heal(id) => fault::heal(ctx, id.clone()).await.map(drop),
-            Action::Start(slot) => match talk::view(&ctx.place).await?.node(*slot).state {
-                NodeState::Running => Ok(()),
-                NodeState::Paused => node::resume(ctx, *slot).await.map(drop),
-                _ => Box::pin(node::start(ctx, *slot, false, false)).await.map(drop),
+        let action = match *action {
+            Action::Start(slot) => match talk::view(&ctx.place).await?.node(slot).state {
+                NodeState::Running => return Ok(()),
+                NodeState::Paused => &Action::Resume(slot),
+                _ => action,
             },
-            Action::Failover(slot) => {
-                let is_redis = Services::at(&ctx.place)?.real().contains(&Service::Cache);
-                self.main = failover::cache_to(ctx, (!is_redis).then_some(*slot)).await?.to;
-                Ok(())
+            // The Sentinels choose the primary.
+            Action::Failover(_) if Services::at(&ctx.place)?.real().contains(&Service::Cache) => {
+                &Action::Failover(None)
             }
+            _ => action,
+        };
+
+        if let Executed::Moved(moved) = Box::pin(execute(ctx, action, false)).await? {
+            self.main = moved.to;
         }
+        Ok(())
     }
 
     /// True if a majority serves, provided that there is one, and each other node knows that it is cut off.

@@ -122,7 +122,8 @@ impl OneMachine {
                 Action::Start(_) => server.start(&self.ctx).await?,
                 Action::Fault(Fault::Pause(_)) => server.pause(),
                 Action::Fault(fault) => server.end(matches!(fault, Fault::Stop(_))).await,
-                Action::Heal(_) | Action::Failover(_) => {}
+                // One server has no fault of links, clocks or disks to heal.
+                _ => {}
             }
         }
         Ok(())

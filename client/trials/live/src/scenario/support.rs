@@ -52,7 +52,7 @@ fn check_command(command: &Command, real: &[Service], like: Option<Like>) -> Res
             .next("try both outcomes: once with --before-commit, and once with --before-reply"));
     }
 
-    for action in command.actions(Slot::ALL[0])? {
+    for action in command.sample_actions()? {
         match action {
             Action::Fault(fault::Fault::PowerOff(_)) if like == Some(Like::Innodb) => {
                 return Err(Fail::usage(
@@ -72,9 +72,7 @@ fn check_command(command: &Command, real: &[Service], like: Option<Like>) -> Res
                         .next(OWN_NODES));
                 }
             }
-            Action::Failover(_)
-                if real.contains(&Service::Cache) && command.words.iter().any(|it| it == "--to") =>
-            {
+            Action::Failover(_) if real.contains(&Service::Cache) && command.names_successor() => {
                 let what = "`failover cache --to` does not work on Redis";
                 return Err(Fail::usage(what, "its Sentinels choose the primary").next("$ failover cache"));
             }

@@ -2,7 +2,6 @@
 //!
 //! docs/internals/exploring.md lists the differences between the imitations and the real servers.
 
-use plait_control::ops::fault::word_of;
 use plait_scenario::{Place, Scenario, Service, Statement, Step};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -212,7 +211,7 @@ pub fn not_explored(scenario: &Scenario) -> Vec<String> {
     }
 
     for command in scenario.commands() {
-        let verb = word_of(&command.words[0]).unwrap_or(&command.words[0]);
+        let verb = command.name();
         if verb != "up" && !EXPLORED_COMMANDS.contains(&verb) {
             doubts.push(format!(
                 "not tried: `{verb}`, which exploring never makes ({}); delete the line, or leave out --explore",

@@ -16,10 +16,10 @@ use plait_control::slot::Slot;
 use plait_control::supervise::talk;
 use plait_control::text::{count, counted, span};
 use plait_load::buyers::{self, Findings, Front, Model, Options, Records, Request, Snapshot, Step, Stock};
-pub use plait_load::buyers::{RATE, RATE_MAX};
 use plait_load::buyers::{UnitState, Units, VISITS_PER_ORDER};
 use plait_load::client::Network;
 use plait_load::{Cause, End, Outcome};
+use plait_words::command::BUYERS_RATE_MAX;
 use serde_json::json;
 use std::cell::RefCell;
 use std::io::Write;
@@ -29,7 +29,7 @@ use std::time::Duration;
 const ORDERS_MAX: u64 = 200_000;
 const PUBLISH_EVERY: Duration = Duration::from_millis(100);
 /// Bound on the requests of one step that wait at a time. Each is a client in the history.
-const CLIENTS_MAX: usize = buyers::OPEN_MAX + RATE_MAX as usize;
+const CLIENTS_MAX: usize = buyers::OPEN_MAX + BUYERS_RATE_MAX as usize;
 /// Another command holds the model's lock only for a moment, to see whether a model runs.
 const LOCK_MAX: Duration = Duration::from_secs(2);
 

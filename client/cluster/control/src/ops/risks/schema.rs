@@ -8,7 +8,7 @@ use crate::mysql::Connection;
 use crate::ports;
 use crate::text::{count, counted};
 use plait_base::risk::is_plaits_own;
-use plait_load::Answer;
+use plait_words::outcome::Answer;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -3,10 +3,30 @@
 //! Invariant: the outcome is *no* only if the server said that nothing was done, or if no request that could
 //! change data was sent. Every other unconfirmed outcome is *unknown*.
 
-use crate::txn::Got;
 use plait_base::lexer::{Kind, Lexer};
 use plait_wire::resp;
 use serde::Serialize;
+
+/// One of the three replicated services.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Service {
+    Sql,
+    Cache,
+    Files,
+}
+
+/// Rows as the text protocol sends them. `None` is NULL.
+pub type Rows = Vec<Vec<Option<String>>>;
+
+/// The result of a statement.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Got {
+    pub rows: Rows,
+    /// Number of rows that the statement changed.
+    pub affected: u64,
+    /// The generated id, or 0 if no id was generated.
+    pub insert_id: u64,
+}
 
 /// The answer to a statement.
 #[derive(Debug, Clone, PartialEq, Eq)]
