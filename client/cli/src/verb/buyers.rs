@@ -32,7 +32,7 @@ pub async fn run(ctx: &Ctx, args: &BuyersArgs) -> Res<ExitCode> {
     }
 
     let visited = match has_site {
-        true => plait_site::buyers::visit(&control, Layout::load(&control)?, load).await?,
+        true => plait_trial::preset::site::buyers::visit(&control, Layout::load(&control)?, load).await?,
         false => buyers::through_model(&control, load, args.one_writer).await?,
     };
     Ok(trial::show(&ctx.say, "load", &visited.ended, figures(&visited, has_site)))

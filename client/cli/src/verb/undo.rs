@@ -10,10 +10,10 @@ use plait_control::operation::{self, Stored, Title, guard};
 use plait_control::ops::mend::Mend;
 use plait_project::deploy::GoBack;
 use plait_site::doors::LeaveDoors;
-use plait_site::drill::LetPay;
 use plait_site::scale::Rebalance;
 use plait_sweep::{EndCommands, Triggers};
 use plait_trial::compare::Discard;
+use plait_trial::preset::site::drill::LetPay;
 
 pub(crate) async fn entry(ctx: &Context, entry: &Entry) -> Res<String> {
     match entry.name.as_str() {

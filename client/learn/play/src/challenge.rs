@@ -1,7 +1,7 @@
 //! The challenges of `challenges.toml`, and the lines of the nodes' source that they quote.
 
+use crate::desk::Player;
 use crate::journal;
-use crate::stage::Hand;
 use plait_words::fail::{Fail, Res};
 use plait_world::world::World;
 use plait_world::zoo::Bug;
@@ -66,12 +66,12 @@ pub fn found(world: &World) -> Option<Value> {
     is_seen.then(|| json!({ "rule": challenge.rule, "quote": quote(&challenge.quote) }))
 }
 
-pub async fn solve(hand: &Hand) -> Res<Value> {
-    let challenge = of(&hand.look().world).ok_or_else(|| {
+pub async fn solve(player: &Player) -> Res<Value> {
+    let challenge = of(&player.look().world).ok_or_else(|| {
         Fail::state("there is nothing to solve", "this run is no challenge").next("choose a challenge first")
     })?;
     for text in &challenge.solution {
-        journal::run(hand, plait_words::command::split(text)?).await?;
+        journal::run(player, plait_words::command::split(text)?).await?;
     }
     Ok(json!({ "done": "no check has failed" }))
 }

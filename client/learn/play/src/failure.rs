@@ -1,7 +1,7 @@
 //! Tells an action that was not carried out from a request that the cluster has refused.
 
-use crate::command::{self, Work};
 use crate::run::Action;
+use plait_stage::command::{self, Work};
 use plait_words::fail::{Code, Res};
 use serde_json::Value;
 

@@ -1,12 +1,12 @@
 //! Describes the present moment for the page. A whole frame has the console's documents too (`page/types.d.ts`).
 
-use crate::END_NS;
+use crate::challenge;
 use crate::game::Game;
-use crate::health::{notice, seen, shift};
-use crate::stage::Stage;
-use crate::{challenge, entries, faults, messages, nodes};
 use plait_base::Slot;
 use plait_replica::{CacheMode, Reads};
+use plait_stage::health::{notice, seen, shift};
+use plait_stage::stage::Stage;
+use plait_stage::{END_NS, entries, faults, messages, nodes};
 use plait_words::faults::{rate_text, signed_text};
 use plait_words::text::{self, counted};
 use plait_words::writes;
@@ -17,7 +17,7 @@ const EVENTS_SHOWN: usize = 200;
 
 /// The frame has the buyers' requests that have ended after the moment `since_ns`.
 pub fn of(game: &Game, is_brief: bool, since_ns: u64) -> Value {
-    let stage = &*game.stage();
+    let (stage, desk) = (&*game.stage(), game.desk());
     let (world, watch) = (&stage.world, &stage.watch);
     let is_over = world.is_over() || stage.now() >= END_NS;
     let mut frame = json!({
@@ -32,14 +32,14 @@ pub fn of(game: &Game, is_brief: bool, since_ns: u64) -> Value {
     });
     let settings = world.settings();
     frame["whole"] = json!({
-        "cluster": cluster(stage), "log": writes::log(&watch.trails(world, writes::RIBBON)), "points": watch.points,
+        "cluster": cluster(stage, desk.walkthrough.mode()), "log": writes::log(&watch.trails(world, writes::RIBBON)), "points": watch.points,
         "events": events.collect::<Vec<_>>().into_iter().rev().collect::<Value>(), "stories": watch.stories(world),
-        "job": stage.job.as_ref().and_then(|job| job.json()), "deeds": stage.deeds, "lab": stage.sitting.as_ref().map(|it| it.json(stage)),
+        "job": stage.job.as_ref().and_then(|job| job.json()), "deeds": desk.deeds, "lab": desk.sitting.as_ref().map(|it| it.json(stage)),
         "switches": { "galera_compat": settings.galera_compat, "cache.classic": settings.cache == Some(CacheMode::Classic) },
         "violations": world.violations(), "found": challenge::found(world), "fingerprint": world.fingerprint(),
     });
     if game.run.setup.scenario.is_some() {
-        frame["whole"]["scenario"] = json!(stage.walkthrough);
+        frame["whole"]["scenario"] = json!(desk.walkthrough);
     }
     frame
 }
@@ -123,14 +123,14 @@ fn link(stage: &Stage, from: Slot, to: Slot) -> Value {
     })
 }
 
-fn cluster(stage: &Stage) -> Value {
+fn cluster(stage: &Stage, mode: Option<&str>) -> Value {
     let (level, sentence) = notice(stage);
     let own = stage.faults.iter().map(|fault| (fault.id.clone(), fault.text.clone()));
     let faults = own
         .chain(faults::planned(stage).map(|(_, id, text)| (id, text)))
         .map(|(id, text)| json!({ "id": id, "text": text }));
     json!({
-        "level": level, "sentence": sentence, "mode": stage.walkthrough.mode().unwrap_or(nodes::mode(stage.world.settings())), "nodes": Slot::ALL.map(|slot| node(stage, slot)),
+        "level": level, "sentence": sentence, "mode": mode.unwrap_or(nodes::mode(stage.world.settings())), "nodes": Slot::ALL.map(|slot| node(stage, slot)),
         "links": Slot::ALL.into_iter().flat_map(|from| from.others().map(move |to| link(stage, from, to))).collect::<Value>(),
         "faults": faults.collect::<Value>(), "is_single": stage.world.plan().single,
     })

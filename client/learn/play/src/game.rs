@@ -1,22 +1,23 @@
-//! Plays a run: steps the world, begins each action at its time, and lets the tasks go on whenever there is news.
+//! Plays a run: begins each action at its time, and stops where the page wants.
 
+use crate::desk::{Deed, Desk, Player};
 use crate::failure::ActionFailure;
 use crate::run::{Action, Run};
-use crate::stage::{Deed, Hand, Stage, Task};
-use crate::{END_NS, SECOND, challenge, command, journal, lab, sessions, walkthrough};
+use crate::{challenge, journal, lab, walkthrough};
+use plait_stage::director::{Director, Halt};
+use plait_stage::stage::Stage;
+use plait_stage::{SECOND, command, nodes, sessions};
 use plait_words::fail::Res;
 use plait_world::world::World;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::cell::Ref;
-use std::task::{Context, Waker};
+use std::cell::{Ref, RefCell};
+use std::rc::Rc;
 
 /// By this time the playground's own cluster serves.
 pub const READY_NS: u64 = SECOND;
 /// Number of finished actions whose results are kept.
 const DEEDS_MAX: usize = 40;
-/// Number of instants between two calls of `is_late`.
-const INSTANTS_PER_CHECK: u32 = 32;
 
 /// A reason to stop the time.
 #[derive(Debug, Default, PartialEq, Deserialize)]
@@ -35,8 +36,8 @@ pub enum Stop {
 
 pub struct Game {
     pub run: Run,
-    hand: Hand,
-    tasks: Vec<Task>,
+    director: Director,
+    desk: Rc<RefCell<Desk>>,
     /// Number of actions that have begun.
     pub begun: usize,
 }
@@ -47,50 +48,44 @@ impl Game {
             return walkthrough::game(world, run, &files);
         }
 
-        let sitting = run.setup.lab()?.map(lab::Sitting::new);
-        world.hand().settings =
-            crate::nodes::first_settings(world.plan(), sitting.as_ref().map(|it| &*it.lab))?;
+        let lab = run.setup.lab()?;
+        let settings: Vec<String> =
+            lab.iter().flat_map(|lab| &lab.plan.settings).map(|text| text.get_ref().clone()).collect();
+        world.hand().settings = nodes::first_settings(world.plan(), &settings)?;
+
         let has_setup = world.plan().is_endless();
-        let lab = sitting.as_ref().map(|it| it.lab.clone());
-        Ok(Game::beginning_with(world, run, sitting, async move |hand| {
-            crate::nodes::tell_retired(&mut hand.stage(), lab.as_deref());
+        let game = Game::beginning_with(world, run, async move |player| {
+            nodes::tell_retired(&mut player.stage(), &settings);
             if has_setup {
-                hand.sleep(READY_NS).await;
-                sessions::set_up(&hand).await;
-                lab::set_up(&hand).await;
+                player.sleep(READY_NS).await;
+                sessions::set_up(&player).await;
+                lab::set_up(&player).await;
             }
-        }))
+        });
+        game.director.hand.stage().local_files =
+            lab.as_ref().map(|lab| lab.files.clone()).unwrap_or_default();
+        game.desk.borrow_mut().sitting = lab.map(lab::Sitting::new);
+        Ok(game)
     }
 
     /// A game that is ready once the task `first` has ended.
-    pub fn beginning_with(
-        mut world: World,
-        run: Run,
-        sitting: Option<lab::Sitting>,
-        first: impl AsyncFnOnce(Hand) + 'static,
-    ) -> Game {
-        world.set_going();
-        let hand = Hand::new(Stage::new(world, sitting));
-        hand.spawn(async move |hand| {
-            first(hand.clone()).await;
-            hand.stage().is_ready = true;
-        });
-        Game { run, hand, tasks: Vec::new(), begun: 0 }
+    pub fn beginning_with(world: World, run: Run, first: impl AsyncFnOnce(Player) + 'static) -> Game {
+        let desk = Rc::<RefCell<Desk>>::default();
+        let shared = desk.clone();
+        let director = Director::new(world, async move |hand| first(Player { hand, desk: shared }).await);
+        Game { run, director, desk, begun: 0 }
     }
 
     pub fn stage(&self) -> Ref<'_, Stage> {
-        self.hand.look()
+        self.director.hand.look()
     }
 
-    pub fn into_stage(self) -> Stage {
-        drop(self.tasks);
-        let mut stage = self.hand.into_stage();
-        stage.world.conclude();
-        stage
+    pub fn desk(&self) -> Ref<'_, Desk> {
+        self.desk.borrow()
     }
 
-    pub fn into_world(self) -> World {
-        self.into_stage().world
+    pub fn into_parts(self) -> (Stage, Desk) {
+        (self.director.into_stage(), self.desk.take())
     }
 
     /// True if all that has happened so far also happens in `run`.
@@ -101,75 +96,55 @@ impl Game {
 
     /// Does all that is due until `to_ns`, or until a stop. Returns false if it has given up because it is late.
     pub fn advance(&mut self, to_ns: u64, stop: &Stop, is_late: &dyn Fn() -> bool) -> bool {
-        self.stage().world.restore_gauges();
+        let (events, line) = (self.stage().watch.told, self.desk().walkthrough.line);
+        let (mut seen, desk) = (self.stage().messages.newest(), self.desk.clone());
+        let mut stops = |stage: &Stage| match stop {
+            Stop::Never => false,
+            Stop::Message(kinds) => stage
+                .messages
+                .any_new(&mut seen, |it| kinds.is_empty() || kinds.iter().any(|kind| it.is(kind))),
+            Stop::Event => stage.watch.told > events,
+            Stop::Line => desk.borrow().walkthrough.line != line || desk.borrow().walkthrough.has_ended,
+            Stop::Done => {
+                stage.is_ready && desk.borrow().deeds.last().is_none_or(|deed| deed.result.is_some())
+            }
+        };
 
-        let (to_ns, events) = (to_ns.min(END_NS), self.stage().watch.told);
-        let (mut seen, mut instants) = (self.stage().messages.newest(), 0_u32);
-        let line = self.stage().walkthrough.line;
         loop {
-            self.settle();
-            let mut stage = self.hand.stage();
-            let action = self.run.actions.get(self.begun);
-            let next_ns = stage.world.next_ns().min(stage.alarm_ns).min(action.map_or(u64::MAX, |it| it.0));
-            if stage.world.is_over() {
-                return true;
-            }
-            if next_ns > stage.now() {
-                let stops = match stop {
-                    Stop::Never => false,
-                    Stop::Message(kinds) => stage
-                        .messages
-                        .any_new(&mut seen, |it| kinds.is_empty() || kinds.iter().any(|kind| it.is(kind))),
-                    Stop::Event => stage.watch.told > events,
-                    Stop::Line => stage.walkthrough.line != line || stage.walkthrough.has_ended,
-                    Stop::Done => {
-                        stage.is_ready && stage.deeds.last().is_none_or(|deed| deed.result.is_some())
-                    }
-                };
-                if stops {
-                    return true;
-                } else if next_ns > to_ns {
-                    stage.world.pass(to_ns);
-                    return true;
-                }
-                instants += 1;
-                if instants.is_multiple_of(INSTANTS_PER_CHECK) && is_late() {
-                    return false;
-                }
-            }
-            stage.world.pass(next_ns);
-            if next_ns == stage.world.next_ns() {
-                stage.world.step();
-            } else if let Some((at_ns, action)) = action.filter(|it| it.0 == next_ns).cloned() {
-                drop(stage);
-                self.begin(at_ns, action);
+            let next = self.run.actions.get(self.begun).cloned();
+            match (self.director.advance(to_ns, next.as_ref().map(|it| it.0), &mut stops, is_late), next) {
+                (Halt::Appointment, Some((at_ns, action))) => self.begin(at_ns, action),
+                (halt, _) => return halt != Halt::Late,
             }
         }
     }
 
     fn begin(&mut self, at_ns: u64, action: Action) {
         self.begun += 1;
-        let mut stage = self.hand.stage();
-        if stage.deeds.len() >= DEEDS_MAX
-            && let Some(old) = stage.deeds.iter().position(|deed| deed.result.is_some())
+        let mut desk = self.desk.borrow_mut();
+        if desk.deeds.len() >= DEEDS_MAX
+            && let Some(old) = desk.deeds.iter().position(|deed| deed.result.is_some())
         {
-            stage.deeds.remove(old);
+            desk.deeds.remove(old);
         }
-        stage.world.mention(json!(action).to_string());
-        stage.deeds.push(Deed { at: at_ns, action: action.clone(), result: None });
-        drop(stage);
+        self.director.hand.stage().world.mention(json!(action).to_string());
+        desk.deeds.push(Deed { at: at_ns, action: action.clone(), result: None });
+        drop(desk);
 
         let has_scenario = self.run.setup.scenario.is_some();
-        self.hand.spawn(async move |hand| {
+        let desk = self.desk.clone();
+        self.director.hand.spawn(async move |hand| {
+            let player = Player { hand, desk };
             // The set-up of a scenario needs a cluster without faults.
-            hand.until_true(u64::MAX, |stage| stage.is_ready || !has_scenario).await;
-            let result = act(&hand, action.clone()).await;
+            player.until_true(u64::MAX, |stage| stage.is_ready || !has_scenario).await;
+            let result = act(&player, action.clone()).await;
             if let Some(failure) = ActionFailure::of(&action, &result) {
-                hand.stage().failures.insert(at_ns, failure);
+                player.desk().failures.insert(at_ns, failure);
             }
 
             let result = result.unwrap_or_else(|fail| json!({ "failure": fail }));
-            hand.stage()
+            player
+                .desk()
                 .deeds
                 .iter_mut()
                 .rfind(|deed| deed.at == at_ns)
@@ -177,36 +152,16 @@ impl Game {
                 .result = Some(result);
         });
     }
-
-    /// Lets all tasks go on, until none of them has anything new to see.
-    fn settle(&mut self) {
-        loop {
-            let mut stage = self.hand.stage();
-            if !stage.take_notes() && stage.alarm_ns > stage.now() && stage.spawned.is_empty() {
-                return;
-            }
-            stage.alarm_ns = u64::MAX;
-            self.tasks.extend(stage.spawned.drain(..).map(|start| start(self.hand.clone())));
-            drop(stage);
-            let before = self.tasks.len();
-            self.tasks
-                .retain_mut(|task| task.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
-            if self.tasks.len() < before {
-                // Another task may wait for the one that has ended.
-                self.hand.stage().alarm_ns = 0;
-            }
-        }
-    }
 }
 
-async fn act(hand: &Hand, action: Action) -> Res<Value> {
+async fn act(player: &Player, action: Action) -> Res<Value> {
     match action {
-        Action::Command { text } => journal::run(hand, plait_words::command::split(&text)?).await,
+        Action::Command { text } => journal::run(player, plait_words::command::split(&text)?).await,
         Action::Sql { session, node, sql } => {
-            Ok(json!({ "answers": sessions::sql(hand, Some(&session), command::slot(node), &sql).await? }))
+            Ok(json!({ "answers": sessions::sql(player, Some(&session), command::slot(node), &sql).await? }))
         }
-        Action::Cache { node, line } => sessions::prompt(hand, command::slot(node), &line).await,
-        Action::Solve => challenge::solve(hand).await,
-        _ => lab::act(hand, action).await,
+        Action::Cache { node, line } => sessions::prompt(player, command::slot(node), &line).await,
+        Action::Solve => challenge::solve(player).await,
+        _ => lab::act(player, action).await,
     }
 }

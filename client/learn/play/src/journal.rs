@@ -1,16 +1,16 @@
 //! Runs a command that a person or a lab has typed, and records it for the lab's checks.
 
-use crate::command::{self, Work};
-use crate::stage::Hand;
+use crate::desk::Player;
 use plait_lesson::record::Entry;
+use plait_stage::command::{self, Work};
 use plait_words::command::Command;
 use plait_words::fail::Res;
 use serde_json::Value;
 
 const ENTRIES_MAX: usize = 100;
 
-pub async fn run(hand: &Hand, typed: Vec<String>) -> Res<Value> {
-    let (from_us, leader) = (hand.now() / 1000, command::finder(hand.look().leader()));
+pub async fn run(player: &Player, typed: Vec<String>) -> Res<Value> {
+    let (from_us, leader) = (player.now() / 1000, command::finder(player.look().leader()));
     let parsed = command::parse(&typed)?;
     let work = command::prepare(&parsed, &leader)?;
     let words = match (&parsed, &work) {
@@ -23,14 +23,14 @@ pub async fn run(hand: &Hand, typed: Vec<String>) -> Res<Value> {
         _ => typed.clone(),
     };
 
-    let result = Box::pin(command::carry_out(hand, work)).await;
+    let result = Box::pin(command::carry_out(player, work)).await;
     let (exit, document) = (command::exit_code(&result), result.clone().unwrap_or_else(|fail| fail.json()));
-    let entry = Entry { words, typed, from_us, to_us: hand.now() / 1000, exit, result: document };
+    let entry = Entry { words, typed, from_us, to_us: player.now() / 1000, exit, result: document };
 
-    let mut stage = hand.stage();
-    if stage.journal.len() == ENTRIES_MAX {
-        stage.journal.pop_front();
+    let mut desk = player.desk();
+    if desk.journal.len() == ENTRIES_MAX {
+        desk.journal.pop_front();
     }
-    stage.journal.push_back(entry);
+    desk.journal.push_back(entry);
     result
 }

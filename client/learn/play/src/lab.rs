@@ -1,15 +1,17 @@
 //! Carries out a lab's steps on the simulated cluster, and fetches the documents for its checks.
 
-use crate::command::{self, Work};
+use crate::desk::Player;
+use crate::journal;
 use crate::run::Action;
-use crate::stage::{Hand, Later, Stage};
-use crate::{MS, SECOND, files, journal, loads, nodes, sessions};
 use plait_base::Slot;
 use plait_lesson::facts::{self, Evidence, Figures};
 use plait_lesson::lab::{Check, Step, letter};
 use plait_lesson::record::{Checked, Listed, Shown};
 use plait_lesson::rules::fill;
 use plait_lesson::{Lab, Record, folder, markup};
+use plait_stage::command::{self, Work};
+use plait_stage::stage::{Later, Stage};
+use plait_stage::{MS, SECOND, files, loads, nodes, sessions};
 use plait_words::fail::{Fail, Res};
 use plait_words::text::quoted;
 use serde_json::{Value, json};
@@ -128,114 +130,115 @@ pub fn list() -> Res<Vec<Listed>> {
     Ok(folder::every(None)?.into_iter().filter(|lab| fits(lab).is_ok()).map(listed).collect())
 }
 
-fn sitting(hand: &Hand) -> RefMut<'_, Sitting> {
-    RefMut::map(hand.stage(), |stage| stage.sitting.as_mut().expect("a lab is under way"))
+fn sitting(player: &Player) -> RefMut<'_, Sitting> {
+    RefMut::map(player.desk(), |desk| desk.sitting.as_mut().expect("a lab is under way"))
 }
 
-pub async fn set_up(hand: &Hand) {
-    let Some(lab) = hand.look().sitting.as_ref().map(|sitting| sitting.lab.clone()) else { return };
+pub async fn set_up(player: &Player) {
+    let Some(lab) = player.desk().sitting.as_ref().map(|sitting| sitting.lab.clone()) else { return };
     for step in lab.setup() {
-        let ran = run(hand, step).await;
+        let ran = run(player, step).await;
         if ran["as_expected"] != true {
-            sitting(hand).trouble =
+            sitting(player).trouble =
                 Some(format!("A step of the lab's setup has failed: {}", facts::text(&ran["output"])));
             break;
         }
     }
-    hand.sleep(AFTER_SETUP_NS).await;
-    hand.stage().journal.clear();
-    let now_us = hand.now() / 1000;
-    sitting(hand).ready_us = now_us;
+    player.sleep(AFTER_SETUP_NS).await;
+    player.desk().journal.clear();
+    let now_us = player.now() / 1000;
+    sitting(player).ready_us = now_us;
 }
 
-pub async fn act(hand: &Hand, action: Action) -> Res<Value> {
+pub async fn act(player: &Player, action: Action) -> Res<Value> {
     let refuse = |why: &str| Fail::state("the lab can't do that", why).next("begin it again");
-    let lab = hand
-        .look()
+    let lab = player
+        .desk()
         .sitting
         .as_ref()
         .map(|sitting| sitting.lab.clone())
         .ok_or_else(|| refuse("none is under way"))?;
-    hand.until_true(u64::MAX, |stage| stage.is_ready).await;
-    let (mut result, prediction) = (json!({}), sitting(hand).prediction);
+    player.until_true(u64::MAX, |stage| stage.is_ready).await;
+    let (mut result, prediction) = (json!({}), sitting(player).prediction);
     match action {
         Action::Predict { choice } => {
             let chosen = (0..lab.question().answers.len()).find(|at| letter(*at) == choice);
-            sitting(hand).prediction =
+            sitting(player).prediction =
                 prediction.or(Some(chosen.ok_or_else(|| refuse("its question has no such answer"))?));
         }
         _ if prediction.is_none() => return Err(refuse("the prediction comes first")),
         Action::Step { number } => {
             let step =
                 lab.plan.steps.get(number.wrapping_sub(1)).ok_or_else(|| refuse("it has no such step"))?;
-            result = run(hand, step.get_ref()).await;
+            result = run(player, step.get_ref()).await;
         }
-        Action::Answer { text } => sitting(hand).answer = Some(text),
+        Action::Answer { text } => sitting(player).answer = Some(text),
         Action::Hint => {
-            let mut sitting = sitting(hand);
+            let mut sitting = sitting(player);
             sitting.hints = lab.hints().len().min(sitting.hints + 1);
         }
         _ => {}
     }
-    let (checks, figures) = judge_all(hand).await;
-    let mut sitting = sitting(hand);
+    let (checks, figures) = judge_all(player).await;
+    let mut sitting = sitting(player);
     sitting.record = Some(Record::new(&lab, sitting.prediction, checks, figures));
     Ok(result)
 }
 
-async fn carry_out(hand: &Hand, step: &Step) -> Res<Value> {
-    let words = words(step, hand.look().leader())?;
+async fn carry_out(player: &Player, step: &Step) -> Res<Value> {
+    let words = words(step, player.look().leader())?;
     if let Some(words) = words {
         if !step.background {
-            return journal::run(hand, words).await;
+            return journal::run(player, words).await;
         }
-        let later = hand.spawn(async |hand| journal::run(&hand, words).await);
-        sitting(hand).background = Some(later);
+        let desk = player.desk.clone();
+        let later = player.spawn(async |hand| journal::run(&Player { hand, desk }, words).await);
+        sitting(player).background = Some(later);
     } else if let (Some(sql), Some(node)) = (&step.sql, step.node) {
-        let answers = sessions::sql(hand, step.session.as_deref(), command::slot(node), sql).await?;
+        let answers = sessions::sql(player, step.session.as_deref(), command::slot(node), sql).await?;
         return Ok(
             json!({ "exit": answers.iter().filter(|answer| answer.error.is_some()).count(), "results": answers }),
         );
     } else if step.finish {
-        let later = sitting(hand).background.take().ok_or_else(|| {
+        let later = sitting(player).background.take().ok_or_else(|| {
             Fail::state("nothing is finished", "nothing runs in the background")
                 .next("run the step that starts the load")
         })?;
-        loads::end(&mut hand.stage());
-        return hand.join(later).await;
+        loads::end(&mut player.stage());
+        return player.join(later).await;
     } else if let Some(answer) = &step.answer {
-        let figures = judge_all(hand).await.1;
-        sitting(hand).answer = Some(fill(answer, |name| figures.get(name).cloned()));
+        let figures = judge_all(player).await.1;
+        sitting(player).answer = Some(fill(answer, |name| figures.get(name).cloned()));
     }
     Ok(json!({}))
 }
 
 /// Returns the fields of [`plait_lesson::record::Ran`].
-pub async fn run(hand: &Hand, step: &Step) -> Value {
-    let result = carry_out(hand, step).await;
+pub async fn run(player: &Player, step: &Step) -> Value {
+    let result = carry_out(player, step).await;
     let mut as_expected = (command::exit_code(&result) != 0) == step.fails;
     let mut result = result.unwrap_or_else(|fail| json!({ "done": fail.to_string() }));
-    let end_ns = hand.now() + UNTIL_NS_MAX;
+    let end_ns = player.now() + UNTIL_NS_MAX;
     while let Some(check) = step.until.as_ref().filter(|_| as_expected)
-        && let Err(why) = judge(hand, check, &mut Evidence::default()).await
+        && let Err(why) = judge(player, check, &mut Evidence::default()).await
     {
-        if hand.now() >= end_ns {
+        if player.now() >= end_ns {
             (as_expected, result["done"]) =
                 (false, format!("the expected effect did not come: {why}").into());
         }
-        hand.sleep(ASK_EVERY_NS).await;
+        player.sleep(ASK_EVERY_NS).await;
     }
     json!({ "as_expected": as_expected, "output": result["done"], "answers": result["results"] })
 }
 
 /// It stops at the first check that fails: a question to a node lets time pass, which would spoil a pause.
-async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
+async fn judge_all(player: &Player) -> (Vec<Checked>, Figures) {
     let (lab, mut all, mut evidence) =
-        (sitting(hand).lab.clone(), Vec::<Checked>::new(), Evidence::default());
+        (sitting(player).lab.clone(), Vec::<Checked>::new(), Evidence::default());
     for check in lab.checks() {
         let is_due = all.iter().all(|earlier| earlier.passed);
         let result = if is_due {
-            judge(hand, check, &mut evidence).await
+            judge(player, check, &mut evidence).await
         } else {
             Err("not checked yet, because an earlier check has failed".to_owned())
         };
@@ -250,11 +253,11 @@ async fn judge_all(hand: &Hand) -> (Vec<Checked>, Figures) {
 }
 
 /// The name of a check's source and its document, if the cluster must be asked for that.
-async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
+async fn ask(player: &Player, check: &Check) -> Res<Option<(String, Value)>> {
     if let Some(text) = &check.ask {
-        let words = resolve(text, hand.look().leader())?;
-        let command = command::prepare(&command::parse(&words)?, &command::finder(hand.look().leader()))?;
-        let result = Box::pin(command::carry_out(hand, command)).await;
+        let words = resolve(text, player.look().leader())?;
+        let command = command::prepare(&command::parse(&words)?, &command::finder(player.look().leader()))?;
+        let result = Box::pin(command::carry_out(player, command)).await;
         let (exit, mut document) = (command::exit_code(&result), result?);
         document["exit"] = exit.into();
         return Ok(Some((format!("`{text}`"), document)));
@@ -263,10 +266,10 @@ async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
     if let Some(path) = &check.file {
         return Ok(Some((
             format!("on {slot}"),
-            files::run(hand, Some(slot), files::Verb::Read(path.clone())).await?,
+            files::run(player, Some(slot), files::Verb::Read(path.clone())).await?,
         )));
     }
-    let answers = sessions::sql(hand, None, slot, check.sql.as_deref().unwrap_or_default()).await?;
+    let answers = sessions::sql(player, None, slot, check.sql.as_deref().unwrap_or_default()).await?;
     let rows: Value = answers.iter().flat_map(|answer| answer.rows.clone()).collect();
     match answers.into_iter().find_map(|answer| answer.error) {
         Some(why) => Err(Fail::state(format!("on {slot}"), why)),
@@ -274,20 +277,20 @@ async fn ask(hand: &Hand, check: &Check) -> Res<Option<(String, Value)>> {
     }
 }
 
-async fn judge(hand: &Hand, check: &Check, evidence: &mut Evidence) -> Result<String, String> {
+async fn judge(player: &Player, check: &Check, evidence: &mut Evidence) -> Result<String, String> {
     if let Some(wanted) = &check.answer {
-        return facts::answer(check, wanted, sitting(hand).answer.as_deref(), &evidence.figures);
+        return facts::answer(check, wanted, sitting(player).answer.as_deref(), &evidence.figures);
     }
     evidence.is_due(check)?;
 
-    let asked = ask(hand, check).await.map_err(|fail| format!("{}: {}", fail.what, fail.why))?;
-    let (now_ns, ready_us) = (hand.now(), sitting(hand).ready_us);
-    hand.stage().watch.tell_turned_away(now_ns);
-    let stage = hand.look();
+    let asked = ask(player, check).await.map_err(|fail| format!("{}: {}", fail.what, fail.why))?;
+    let (now_ns, ready_us) = (player.now(), sitting(player).ready_us);
+    player.stage().watch.tell_turned_away(now_ns);
+    let stage = player.look();
     let events = &stage.watch.events[stage.watch.events.partition_point(|event| event.wall_us < ready_us)..];
     let asked = asked.map(|(place, document)| (place, vec![facts::at(now_ns / 1000, document)]));
     let (place, found) = asked
-        .or_else(|| facts::recorded(check, events, || stage.journal.clone().into()))
+        .or_else(|| facts::recorded(check, events, || player.desk().journal.clone().into()))
         .unwrap_or_else(|| {
             let table = check.write.as_deref().unwrap_or_default();
             (

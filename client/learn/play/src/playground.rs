@@ -81,7 +81,8 @@ impl Playground {
     pub fn prepare(&mut self, is_late: &dyn Fn() -> bool) -> bool {
         let Some(game) = &self.game else { return false };
         zoo::release(bug_of(game.stage().world.plan()).unwrap_or_default());
-        let goals = SPARES_BEHIND_S.iter().map_while(|s| game.stage().now().checked_sub(s * crate::SECOND));
+        let goals =
+            SPARES_BEHIND_S.iter().map_while(|s| game.stage().now().checked_sub(s * plait_stage::SECOND));
         for (at, goal_ns) in goals.enumerate() {
             if at == self.spares.len() {
                 self.spares.push(begin(game.run.clone()).expect("this run has begun before"));
@@ -123,9 +124,9 @@ impl Playground {
         zoo::release(bug_of(game.stage().world.plan())?);
         game.advance(until_ns, &Stop::Never, &|| false);
 
-        let stage = game.stage();
-        let dropped = stage.failures.iter().filter(|(_, it)| it.is_dropped).map(|(at_ns, _)| *at_ns);
-        game.run.save(until_ns, dropped.chain(stage.unfinished_actions()).collect())
+        let desk = game.desk();
+        let dropped = desk.failures.iter().filter(|(_, it)| it.is_dropped).map(|(at_ns, _)| *at_ns);
+        game.run.save(until_ns, dropped.chain(desk.unfinished_actions()).collect())
     }
 
     /// A game of this run that has not gone beyond `at_ns`.

@@ -36,6 +36,6 @@ fn run_with(plan: &Plan, options: Options) -> Result<Report, OurBug> {
         let Saved { run, until_ns, .. } = Saved::of(plan).expect("a plan is checked when it is read");
         let mut game = Game::new(world, run).expect("its lab is checked with it");
         play_to_end(&mut game, until_ns);
-        game.into_world()
+        game.into_parts().0.world
     })
 }

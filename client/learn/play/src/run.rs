@@ -1,11 +1,11 @@
 //! A run is a beginning, and a person's actions with their times. A link holds one, and so does a saved plan.
 
-use crate::END_NS;
 use crate::walkthrough::ScenarioFiles;
 use plait_lesson::{Lab, folder};
+use plait_stage::END_NS;
 use plait_words::fail::{Fail, Res};
 use plait_words::slot::Slot;
-use plait_world::plan::{self, ClockPlan, DiskPlan, LimitsPlan, NetPlan, Plan};
+use plait_world::plan::Plan;
 use plait_world::zoo::Bug;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -152,49 +152,12 @@ impl Setup {
 
         let plan = match plan {
             Some(plan) => plan,
-            None if let Some(files) = &self.scenario => files.parse()?.1.rules.plan,
-            None => self.own_plan(),
+            None if let Some(files) = &self.scenario => files.parse()?.1.plan().clone(),
+            None => {
+                Plan { bug: self.challenge.clone(), ..plait_stage::plan::endless(self.seed, self.single) }
+            }
         };
         Ok(Plan { play: Some(json!({})), ..plan })
-    }
-
-    /// Messages take longer than on one machine, so that one can see them travel. The log is short, to save memory.
-    fn own_plan(&self) -> Plan {
-        let limits = LimitsPlan {
-            checkpoint_log_bytes: 256 << 10,
-            segment_bytes: 256 << 10,
-            log_bytes_max: 8 << 20,
-            log_memory_bytes: 1 << 20,
-            memory_bytes_max: Some(64 << 20),
-            ..LimitsPlan::plain()
-        };
-        Plan {
-            schema: plan::SCHEMA.to_owned(),
-            seed: self.seed,
-            profile: "playground".to_owned(),
-            commit: None,
-            bug: self.challenge.clone(),
-            span_ms: 0,
-            net: NetPlan {
-                delay_us: 3000,
-                jitter_us: 300,
-                ns_per_byte: 1,
-                client_delay_us: 100,
-                connect_us: 2000,
-            },
-            disk: DiskPlan { sync_us: 1000, sync_jitter_us: 200, kv_us: 300 },
-            clocks: [(); 3].map(|()| ClockPlan { mono_ms: 1, rate_ppm: 0, wall_us: 0 }),
-            limits,
-            index_reads: Vec::new(),
-            upgrades_ms: Vec::new(),
-            single: self.single,
-            step_us: 50,
-            proof_per_mille: 1000,
-            loads: Vec::new(),
-            ops: None,
-            faults: Vec::new(),
-            play: None,
-        }
     }
 
     pub fn lab(&self) -> Res<Option<Lab>> {

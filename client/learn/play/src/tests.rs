@@ -5,8 +5,9 @@ mod plans;
 mod retired;
 mod scenarios;
 
-use crate::{MS, Playground, SECOND, challenge, lab};
+use crate::{Playground, challenge, lab};
 use plait_lesson::folder;
+use plait_stage::{MS, SECOND};
 use plait_world::plan::{self, Plan};
 use serde_json::{Value, json};
 use std::sync::Mutex;

@@ -2,11 +2,12 @@
 //!
 //! Invariant: until a person acts, the run is that of `plait test`, because plan, settings, driver and runner are the same.
 
+use crate::desk::Player;
 use crate::game::Game;
 use crate::run::{Run, Setup};
-use crate::scenario::{Draws, Simulated, Simulator};
-use crate::stage::Hand;
 use plait_scenario::{Answer, Event, Like, Mismatch, OnMismatch, Runner, Scenario};
+use plait_stage::scenario::{Draws, Simulated, Simulator};
+use plait_stage::stage::Hand;
 use plait_words::fail::{Fail, Res};
 use plait_world::world::World;
 use serde::{Deserialize, Serialize};
@@ -162,13 +163,13 @@ impl Walkthrough {
     }
 }
 
-fn walkthrough(hand: &Hand) -> RefMut<'_, Walkthrough> {
-    RefMut::map(hand.stage(), |stage| &mut stage.walkthrough)
+fn walkthrough(player: &Player) -> RefMut<'_, Walkthrough> {
+    RefMut::map(player.desk(), |desk| &mut desk.walkthrough)
 }
 
-async fn play(hand: &Hand, scenario: &Scenario, start: impl AsyncFnOnce(Hand) -> Runner<Simulated>) {
+async fn play(player: &Player, scenario: &Scenario, start: impl AsyncFnOnce(Hand) -> Runner<Simulated>) {
     let sessions = scenario.lines_by_session().into_iter().map(|(name, lines)| ShownSession { name, lines });
-    *walkthrough(hand) = Walkthrough {
+    *walkthrough(player) = Walkthrough {
         like: scenario.like,
         sessions: sessions.collect(),
         notes: scenario.notes.clone(),
@@ -176,14 +177,14 @@ async fn play(hand: &Hand, scenario: &Scenario, start: impl AsyncFnOnce(Hand) ->
     };
 
     let progress = |line: usize, history: &[Event]| {
-        hand.stage().is_ready = true;
-        walkthrough(hand).line = Some(line);
-        walkthrough(hand).catch_up(history);
+        player.stage().is_ready = true;
+        walkthrough(player).line = Some(line);
+        walkthrough(player).catch_up(history);
     };
-    let mut runner = start(hand.clone()).await;
+    let mut runner = start(player.hand.clone()).await;
     let result = runner.run(scenario, OnMismatch::Stop, &progress).await;
 
-    let mut shown = walkthrough(hand);
+    let mut shown = walkthrough(player);
     shown.catch_up(&runner.history);
     shown.mismatch = scenario.mismatch(&runner.history).map(ShownMismatch::of);
     shown.line = None;
@@ -201,5 +202,5 @@ pub fn game(mut world: World, run: Run, files: &ScenarioFiles) -> Res<Game> {
     let (scenario, simulator) = files.parse()?;
     simulator.configure(&mut world);
     let start = simulator.starter(Draws::default());
-    Ok(Game::beginning_with(world, run, None, async move |hand| play(&hand, &scenario, start).await))
+    Ok(Game::beginning_with(world, run, async move |player| play(&player, &scenario, start).await))
 }

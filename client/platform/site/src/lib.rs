@@ -2,16 +2,14 @@
 //!
 //! A [`description`] says what the user wants. `level` turns it into the supervisor's plan, with one module and one
 //! template for each program, and `code` gives each node its copy of the application. The operations ([`up`],
-//! [`scale`], [`status`], [`drill`]) return typed values and never print.
+//! [`scale`], [`status`]) return typed values and never print.
 
-pub mod buyers;
 mod cache;
 pub mod cloud;
 mod code;
 pub mod cron;
 pub mod description;
 pub mod doors;
-pub mod drill;
 pub mod ini;
 pub mod layout;
 mod level;

@@ -1,6 +1,6 @@
 //! The state of a site: its units with their health and traffic, its routes, and what its nodes use.
 
-pub(crate) mod balance;
+pub mod balance;
 mod headline;
 mod routes;
 mod usage;

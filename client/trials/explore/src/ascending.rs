@@ -5,8 +5,8 @@
 //! Wherever those two agree, apart from the names of ids, the first must agree with them.
 
 use crate::outcome::Outcome;
-use plait_play::scenario::{Drawn, Draws};
 use plait_scenario::{Answer, Row};
+use plait_stage::scenario::{Drawn, Draws};
 use std::collections::BTreeMap;
 
 /// Made-up ids keep their remainders by all small numbers.

@@ -4,8 +4,8 @@
 //! locks at one instant there.
 //! Source: Havelund, "Using Runtime Analysis to Guide Model Checking of Java Programs", 2000.
 
-use plait_play::scenario::LockMode;
-use plait_play::scenario::locks::{KeyRange, KeySpace, LockRequest, Wanted};
+use plait_stage::scenario::LockMode;
+use plait_stage::scenario::locks::{KeyRange, KeySpace, LockRequest, Wanted};
 use std::collections::BTreeSet;
 
 /// A lock on the keys with `from <= key < to`.

@@ -8,8 +8,8 @@
 //! Ranganath, "Exploiting Object Escape and Locking Information in Partial-Order Reductions", 2004.
 
 use crate::sessions::{Session, Sessions};
-use plait_play::scenario::{Access, AccessKind, Footprint};
 use plait_scenario::Service;
+use plait_stage::scenario::{Access, AccessKind, Footprint};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A session's number, and that of its step.

@@ -3,9 +3,9 @@
 //! Each makes a verdict without a finding unknown. docs/internals/exploring.md lists them.
 
 use crate::crossing::{Lock, LockOrder};
-use plait_play::scenario::locks::KeySpace;
-use plait_play::scenario::{LockMode, Remark, StepTrace};
 use plait_scenario::{Like, Scenario};
+use plait_stage::scenario::locks::KeySpace;
+use plait_stage::scenario::{LockMode, Remark, StepTrace};
 use std::collections::{BTreeMap, BTreeSet};
 
 const QUOTED_CHARS_MAX: usize = 60;

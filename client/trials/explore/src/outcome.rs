@@ -1,8 +1,8 @@
 //! The part of a run that is compared with serial runs: the answers of each session, and the data at the end.
 
 use crate::sessions::Sessions;
-use plait_play::scenario::Recording;
 use plait_scenario::{Answer, Call, Data, Event, Row, Service, Statement, Step};
+use plait_stage::scenario::Recording;
 use plait_words::slot::Slot;
 use std::sync::Arc;
 

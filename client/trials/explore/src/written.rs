@@ -2,8 +2,8 @@
 
 use crate::serial::{Comparison, SerialRuns};
 use crate::{Finding, Hazards, Sessions};
-use plait_play::scenario::{Draws, Simulator};
 use plait_scenario::{Event, Mismatch, OnMismatch, Place, Scenario};
+use plait_stage::scenario::{Draws, Simulator};
 use plait_words::fail::{Code, Fail, Res};
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 
 use crate::Draft;
 use plait_explore::{Cause, Finding, SearchVerdict, Sessions, sample};
-use plait_play::scenario::Simulator;
 use plait_scenario::{Answer, Event};
+use plait_stage::scenario::Simulator;
 use plait_words::fail::{Fail, Res};
 use std::sync::Arc;
 

@@ -3,7 +3,7 @@
 use crate::draft::{Draft, Role, Statement, Via};
 use crate::grammar::{Grammar, Tables};
 use plait_base::Draws;
-use plait_play::scenario::RARE_PATHS;
+use plait_stage::scenario::RARE_PATHS;
 
 const SESSIONS: [&str; 3] = ["ada", "ben", "cy"];
 pub(crate) const TABLES: Tables = ["a", "b", "c"];

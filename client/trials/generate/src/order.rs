@@ -3,8 +3,8 @@
 //! The next step is the first one left whose session does not wait. A session that is asked to retry closes its connection, and
 //! sends nothing more. After other errors it goes on. The checks run last.
 
-use plait_play::scenario::{Draws, Simulated, Simulator};
 use plait_scenario::{Answer, Event, Expected, Item, Patience, Runner, Scenario, Step};
+use plait_stage::scenario::{Draws, Simulated, Simulator};
 use plait_words::fail::{Fail, Res};
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 
 use crate::Draft;
 use crate::draw::TABLES;
-use plait_play::scenario::{Draws, Simulator};
 use plait_scenario::{Answer, Event, OnMismatch, Scenario, Step};
+use plait_stage::scenario::{Draws, Simulator};
 use plait_words::fail::{Fail, Res};
 use std::sync::Arc;
 

@@ -2,8 +2,8 @@
 
 use plait_explore::{Sessions, run_as_written};
 use plait_generate::{Transcript, check, draw};
-use plait_play::scenario::Simulator;
 use plait_scenario::{OnMismatch, Scenario};
+use plait_stage::scenario::Simulator;
 use std::sync::Arc;
 
 /// A seed and the digest of MariaDB's answers in each line.

@@ -1,7 +1,7 @@
 //! A trial is a workload, some faults, a ledger of every request with its yes, no or unknown, and a verdict.
 //!
-//! `plait drill`, `load` and `probe` are in [`preset`]. `plait site drill` and `plait chaos live` are presets too, in
-//! their own crates. A trial knows its servers only by their addresses, so they may be Plait's or any others.
+//! `plait drill`, `site drill`, `load` and `probe` are in [`preset`]. `plait chaos live` is a preset too, in its own
+//! crate. A trial knows its servers only by their addresses, so they may be Plait's or any others.
 //!
 //! Invariants:
 //! - Each request that was due is counted once: as yes, no, unknown, or not sent. None is sent twice.

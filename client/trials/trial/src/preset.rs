@@ -6,6 +6,7 @@ pub mod load;
 pub mod own;
 pub mod probe;
 pub mod shop;
+pub mod site;
 
 /// The schema of their `verdict.json`.
 pub const SCHEMA: &str = "plait.verdict/1";

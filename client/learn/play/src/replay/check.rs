@@ -2,11 +2,12 @@
 //!
 //! Invariant: each action succeeds, or gets an error or a warning with its line.
 
+use crate::desk::Desk;
 use crate::failure::ActionFailure;
 use crate::playground::begin;
 use crate::run::{Action, Saved, bug_of};
-use crate::stage::Stage;
-use crate::{END_NS, command};
+use plait_stage::stage::Stage;
+use plait_stage::{END_NS, command};
 use plait_words::fail::Fail;
 use plait_world::plan::Plan;
 use plait_world::zoo;
@@ -69,15 +70,15 @@ fn written_actions(file: &str, text: &str) -> Result<Vec<WrittenAction>, String>
 }
 
 /// The failure of each action that has one at the end of a run, by its time.
-fn failures(mut stage: Stage, never_begun: &[(u64, Action)]) -> BTreeMap<u64, ActionFailure> {
-    let mut failures = std::mem::take(&mut stage.failures);
+fn failures((stage, mut desk): (Stage, Desk), never_begun: &[(u64, Action)]) -> BTreeMap<u64, ActionFailure> {
+    let mut failures = std::mem::take(&mut desk.failures);
     if !stage.world.violations().is_empty() {
         // A violation ends the run early, and no error may hide it.
         failures.values_mut().for_each(|failure| failure.is_dropped = false);
         return failures;
     }
 
-    for at_ns in stage.unfinished_actions() {
+    for at_ns in desk.unfinished_actions() {
         let cause = "it is still under way when the run ends".to_owned();
         failures.insert(at_ns, ActionFailure { cause, is_dropped: false });
     }
@@ -96,7 +97,7 @@ fn trial_run(plan: &Plan, saved: &Saved) -> Result<BTreeMap<u64, ActionFailure>,
         let mut game = begin(saved.run.clone())?;
         super::play_to_end(&mut game, saved.until_ns);
         let never_begun = &saved.run.actions[game.begun..];
-        Ok(failures(game.into_stage(), never_begun))
+        Ok(failures(game.into_parts(), never_begun))
     });
     zoo::release(None);
 

@@ -1,7 +1,7 @@
 //! No action of a saved plan is dropped in silence.
 
 use super::{Learner, ZOO};
-use crate::SECOND;
+use plait_stage::SECOND;
 use plait_world::plan::Plan;
 use serde_json::{Value, json};
 

@@ -1,9 +1,9 @@
 //! Links and scenarios that name a retired setting still open, and say so once.
 
 use super::Learner;
-use crate::scenario::Simulator;
 use plait_base::retired::SQL_REPLAY;
 use plait_scenario::Scenario;
+use plait_stage::scenario::Simulator;
 use serde_json::json;
 
 #[test]

@@ -1,9 +1,10 @@
 //! A scenario in the playground.
 
 use super::{Learner, ZOO};
-use crate::scenario::{Draws, Simulator};
-use crate::{SECOND, run_of_scenario};
+use crate::run_of_scenario;
 use plait_scenario::{Event, OnMismatch, Scenario};
+use plait_stage::SECOND;
+use plait_stage::scenario::{Draws, Simulator};
 use serde_json::{Value, json};
 
 /// The answer with the time and the random values differs if anything in the run does.

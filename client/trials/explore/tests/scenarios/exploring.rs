@@ -2,8 +2,8 @@
 
 use crate::{NO_LIMITS, Unobserved, bounds, examples, repository, run, search, sessions};
 use plait_explore::{Cause, Finding, Limits, Observer, SearchVerdict};
-use plait_play::scenario::Recording;
 use plait_scenario::{Event, OnMismatch};
+use plait_stage::scenario::Recording;
 use std::time::Duration;
 
 pub const TABLE: &str =

@@ -12,8 +12,8 @@ mod written;
 use plait_explore::{
     Bounds, Exploration, FaultKind, Limits, Observer, Sessions, WrittenRun, explore, run_as_written,
 };
-use plait_play::scenario::Simulator;
 use plait_scenario::{Like, OnMismatch, Scenario};
+use plait_stage::scenario::Simulator;
 use plait_words::fail::Res;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

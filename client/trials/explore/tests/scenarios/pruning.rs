@@ -4,8 +4,8 @@ use crate::exploring::{TABLE, finding, for_both};
 use crate::servers::on;
 use crate::{NO_LIMITS, Unobserved, bounds, examples, repository, search};
 use plait_explore::{Bounds, Observer, SearchVerdict};
-use plait_play::scenario::Recording;
 use plait_scenario::{Answer, Event};
+use plait_stage::scenario::Recording;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 

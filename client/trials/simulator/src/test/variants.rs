@@ -6,8 +6,8 @@
 use plait_cli::verb::test::Args;
 use plait_control::fail::{Code, Res};
 use plait_explore::{Cause, Exploration, Hazards, SearchVerdict, WrittenRun};
-use plait_play::scenario::VICTIM;
 use plait_scenario::{Event, Like, SERVER, Scenario};
+use plait_stage::scenario::VICTIM;
 
 /// The value of [`SERVER`] and the name of each server for which `innodb` stands. The first is the default.
 pub const SERVERS: [(&str, &str); 2] = [("mariadb", "MariaDB 10.11"), ("mysql", "MySQL 8.4")];

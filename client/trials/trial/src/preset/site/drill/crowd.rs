@@ -1,13 +1,13 @@
 //! The clients of a drill, and the record of all their requests.
 
 use super::{Options, shoppers};
-use crate::description::Service;
-use crate::layout::{DOMAIN, Host, Layout, PAIR, port};
-use crate::web;
+use crate::{ALL, Ledger};
 use plait_control::fail::Res;
 use plait_control::http::{Page, Request};
 use plait_load::{Cause, End, Outcome};
-use plait_trial::{ALL, Ledger};
+use plait_site::description::Service;
+use plait_site::layout::{DOMAIN, Host, Layout, PAIR, port};
+use plait_site::web;
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, Question, TYPE};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -186,7 +186,7 @@ async fn run_command(mut client: Client, command: String) {
         let order = client.new_name();
         let mut visit = client.begin(Method::Command, "the command".to_owned());
         let variables = [("SITE_URL", client.layout.url())];
-        let ran = tokio::time::timeout(REQUEST_MAX, plait_trial::order(&command, &variables, &order)).await;
+        let ran = tokio::time::timeout(REQUEST_MAX, crate::order(&command, &variables, &order)).await;
         visit.failure =
             ran.unwrap_or_else(|_| Err(format!("it did not end within {} s", REQUEST_MAX.as_secs()))).err();
         visit.order = Some((order.clone(), order));

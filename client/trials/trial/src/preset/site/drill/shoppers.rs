@@ -3,11 +3,11 @@
 use super::crowd::Client;
 use super::judge::Stored;
 use super::rows;
-use crate::layout::{Host, Layout};
-use crate::status::balance;
 use plait_control::fail::Res;
 use plait_control::http::{Page, Request};
 use plait_control::slot::Slot;
+use plait_site::layout::{Host, Layout};
+use plait_site::status::balance;
 use std::time::Duration;
 
 pub const BUYERS: usize = 4;

@@ -179,12 +179,7 @@ impl Files<'_> {
             }
             Verb::Write { path, text } => self.write(&path, text.into()).await?,
             Verb::Put { source, path } => {
-                let bytes = self
-                    .0
-                    .look()
-                    .sitting
-                    .as_ref()
-                    .and_then(|it| it.lab.files.get(source.trim_start_matches("./")).cloned());
+                let bytes = self.0.look().local_files.get(source.trim_start_matches("./")).cloned();
                 self.write(
                     &path,
                     bytes.ok_or_else(|| wrong(format!("{source} is no file of the lab")))?.into(),

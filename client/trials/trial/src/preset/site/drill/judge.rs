@@ -163,7 +163,7 @@ impl Row {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use plait_trial::preset::drill::Deed;
+    use crate::preset::drill::Deed;
     use std::time::Duration;
 
     /// A kill at 10 s, and a pause at 20 s. Each visit is its method, its start, whether it failed, and its order.

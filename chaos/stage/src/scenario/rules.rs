@@ -26,7 +26,7 @@ pub struct Rules {
 impl Rules {
     /// One server is a Galera node without peers: its locks and its waits are InnoDB's, and nothing is left to certify.
     pub fn new(like: Like, mut plan: Plan) -> Res<Rules> {
-        let mut settings = nodes::first_settings(&plan, None)?;
+        let mut settings = nodes::first_settings(&plan, &[])?;
         settings.galera_compat = like != Like::Plait;
         plan.single = like == Like::Innodb;
         if like == Like::Galera {

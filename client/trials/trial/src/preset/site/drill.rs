@@ -10,10 +10,9 @@ mod shoppers;
 
 pub use judge::Row;
 
-use crate::description::Kind;
-use crate::layout::Layout;
-use crate::machine::WebNode;
-use crate::status::{self, Status};
+use crate::preset::SCHEMA;
+use crate::preset::drill::Deed;
+use crate::{Ended, Setup, Trial, Verdict, check_out};
 use crowd::Crowd;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res, nearest};
@@ -26,9 +25,10 @@ use plait_control::service::Services;
 use plait_control::slot::Slot;
 use plait_control::supervise::{plan, talk};
 use plait_control::text;
-use plait_trial::preset::SCHEMA;
-use plait_trial::preset::drill::Deed;
-use plait_trial::{Ended, Setup, Trial, Verdict, check_out};
+use plait_site::description::Kind;
+use plait_site::layout::Layout;
+use plait_site::machine::WebNode;
+use plait_site::status::{self, Status};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::path::PathBuf;

@@ -1,37 +1,22 @@
 //! The state that all tasks share, and the ways in which a task waits on the simulated clock.
 
 use crate::buyers::Shop;
-use crate::failure::ActionFailure;
 use crate::faults::Standing;
-use crate::lab::Sitting;
 use crate::loads::Job;
 use crate::messages::Messages;
-use crate::run::Action;
 use crate::sessions::Seats;
-use crate::walkthrough::Walkthrough;
 use crate::watch::Watch;
 use plait_base::Slot;
-use plait_lesson::record::Entry;
 use plait_replica::{Output, Reply, SessionId, State, Status, Ticket};
 use plait_world::world::World;
 use plait_world::world::hand::Note;
-use serde::Serialize;
-use serde_json::Value;
 use std::cell::{Ref, RefCell, RefMut};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::Poll;
 
 pub type Task = Pin<Box<dyn Future<Output = ()>>>;
-
-/// An action that has begun, and its result once it has ended.
-#[derive(Serialize)]
-pub struct Deed {
-    pub at: u64,
-    pub action: Action,
-    pub result: Option<Value>,
-}
 
 pub struct Stage {
     pub world: World,
@@ -42,11 +27,6 @@ pub struct Stage {
     pub is_watched: bool,
     /// Number of times that any node has worked.
     pub time_slices: u64,
-    pub deeds: Vec<Deed>,
-    /// All actions that have failed, by their times.
-    pub failures: BTreeMap<u64, ActionFailure>,
-    /// The newest commands, for the checks of a lab.
-    pub journal: VecDeque<Entry>,
     /// The faults of links, clocks and disks, and the number of all such faults so far.
     pub faults: Vec<Standing>,
     pub faults_made: u32,
@@ -56,15 +36,15 @@ pub struct Stage {
     pub replies: BTreeMap<Ticket, Option<Reply>>,
     pub job: Option<Job>,
     pub shop: Shop,
-    pub sitting: Option<Sitting>,
-    pub walkthrough: Walkthrough,
+    /// The files that `files put` may copy, by their names.
+    pub local_files: BTreeMap<String, Vec<u8>>,
     /// The earliest time for which a task waits.
     pub alarm_ns: u64,
     pub spawned: Vec<Box<dyn FnOnce(Hand) -> Task>>,
 }
 
 impl Stage {
-    pub fn new(world: World, sitting: Option<Sitting>) -> Stage {
+    pub fn new(world: World) -> Stage {
         Stage {
             watch: Watch::new(world.plan()),
             world,
@@ -72,9 +52,6 @@ impl Stage {
             is_ready: false,
             is_watched: true,
             time_slices: 0,
-            deeds: Vec::new(),
-            failures: BTreeMap::new(),
-            journal: VecDeque::new(),
             faults: Vec::new(),
             faults_made: 0,
             seats: Seats::new(),
@@ -82,8 +59,7 @@ impl Stage {
             replies: BTreeMap::new(),
             job: None,
             shop: Shop::default(),
-            sitting,
-            walkthrough: Walkthrough::default(),
+            local_files: BTreeMap::new(),
             alarm_ns: u64::MAX,
             spawned: Vec::new(),
         }
@@ -91,11 +67,6 @@ impl Stage {
 
     pub fn now(&self) -> u64 {
         self.world.now_ns()
-    }
-
-    /// The times of the actions that have begun and not ended.
-    pub fn unfinished_actions(&self) -> impl Iterator<Item = u64> {
-        self.deeds.iter().filter(|deed| deed.result.is_none()).map(|deed| deed.at)
     }
 
     /// Hands the world's notes to those who keep them. Returns true if one of them may concern a task.

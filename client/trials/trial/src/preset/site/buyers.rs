@@ -3,14 +3,14 @@
 //! Varnish and HAProxy name themselves, and the demonstration shop reports its use of the three services in
 //! `Server-Timing`. Nobody reports when a request passed the CDN or a balancer, so those hops span the whole request.
 
-use crate::description::{Kind, Routing};
-use crate::layout::Layout;
+use crate::preset::buyers::{self, Plan, Visited};
 use plait_control::context::Context;
 use plait_control::fail::Res;
 use plait_control::http::{Page, Request};
 use plait_load::Outcome;
 use plait_load::buyers::{Front, Hop, Reply, Step, Stock, Trace, Visit};
-use plait_trial::preset::buyers::{self, Plan, Visited};
+use plait_site::description::{Kind, Routing};
+use plait_site::layout::Layout;
 use std::time::Duration;
 
 /// The buyers give up earlier by themselves.

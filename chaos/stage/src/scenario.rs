@@ -11,8 +11,7 @@ pub use link::{Footprint, StepTrace};
 pub use plait_sql::{Access, AccessKind, Drawn, LockMode, Remark, locks};
 pub use rules::{RARE_PATHS, VICTIM};
 
-use crate::game::{Game, Stop};
-use crate::run::{Run, Setup};
+use crate::director::Director;
 use crate::stage::Hand;
 use image::Image;
 use plait_scenario::{Data, Event, Like, Runner, Scenario};
@@ -29,7 +28,7 @@ use std::time::Duration;
 
 /// The playground's plan, with the speeds of a data centre.
 fn plan() -> Plan {
-    let plan = Setup::default().plan().expect("the playground has a plan of its own");
+    let plan = crate::plan::endless(0, false);
     Plan {
         net: NetPlan { delay_us: 500, jitter_us: 50, ..plan.net },
         disk: DiskPlan { sync_us: 500, sync_jitter_us: 50, ..plan.disk },
@@ -72,7 +71,7 @@ impl Drop for Recorder {
 /// Makes a new cluster for each run.
 #[derive(Clone)]
 pub struct Simulator {
-    pub(crate) rules: Rules,
+    rules: Rules,
     options: Options,
     image: Option<Arc<Image>>,
     /// The nodes' wall clocks are ahead by this much.
@@ -101,13 +100,17 @@ impl Simulator {
         self
     }
 
-    pub(crate) fn configure(&self, world: &mut World) {
+    pub fn plan(&self) -> &Plan {
+        &self.rules.plan
+    }
+
+    pub fn configure(&self, world: &mut World) {
         world.hand().settings = self.rules.settings;
         world.hand().images = self.image.as_ref().map(|image| image.nodes.clone()).unwrap_or_default();
     }
 
     /// Makes the task that waits until the cluster serves.
-    pub(crate) fn starter(&self, draws: Draws) -> impl AsyncFnOnce(Hand) -> Runner<Simulated> + use<> {
+    pub fn starter(&self, draws: Draws) -> impl AsyncFnOnce(Hand) -> Runner<Simulated> + use<> {
         let (rules, image) = (self.rules.clone(), self.image.clone());
         async move |hand| Runner::new(Simulated::start(hand, draws, rules, image).await)
     }
@@ -137,9 +140,9 @@ impl Simulator {
             }
         };
         let world = plait_world::run::caught(|| {
-            let mut game = Game::beginning_with(world, Run::default(), None, task);
-            game.advance(u64::MAX, &Stop::Done, &|| false);
-            game.into_world()
+            let mut director = Director::new(world, task);
+            director.advance(u64::MAX, None, &mut |stage| stage.is_ready, &|| false);
+            director.into_stage().world
         });
         let world = world.map_err(|panic| Fail::bug("the simulator has failed", panic))?;
 

@@ -5,7 +5,6 @@ use crate::{MS, SECOND, command};
 use plait_base::Slot;
 use plait_base::reach::Way;
 use plait_base::retired;
-use plait_lesson::Lab;
 use plait_replica::{CacheMode, Reads};
 use plait_words::fail::{Code, Fail, Res};
 use plait_world::plan::{FaultKind, Plan};
@@ -53,16 +52,14 @@ pub fn set(mut settings: Settings, text: &str) -> Res<Settings> {
 }
 
 /// A plan of the simulator keeps its own settings, so that it runs here as it does there.
-pub fn first_settings(plan: &Plan, lab: Option<&Lab>) -> Res<Settings> {
+pub fn first_settings(plan: &Plan, texts: &[String]) -> Res<Settings> {
     let own = Settings {
         cache: Some(CacheMode::Safe),
         cache_bytes_max: Some(CACHE_MIB_MAX << 20),
         ..Settings::default()
     };
     let first = if plan.is_endless() { own } else { Settings::default() };
-    lab.iter()
-        .flat_map(|lab| &lab.plan.settings)
-        .try_fold(first, |settings, text| set(settings, text.get_ref()))
+    texts.iter().try_fold(first, |settings, text| set(settings, text))
 }
 
 /// The setting that weakens the promises most, or `default`.
@@ -242,9 +239,8 @@ pub async fn up(hand: &Hand, changes: &[String]) -> Res<String> {
 }
 
 /// Tells the events of the retired settings that the run's plan or lab names.
-pub fn tell_retired(stage: &mut Stage, lab: Option<&Lab>) {
-    let texts = lab.iter().flat_map(|lab| &lab.plan.settings);
-    let of_lab = texts.filter_map(|text| retired::named(text.get_ref()));
+pub fn tell_retired(stage: &mut Stage, texts: &[String]) {
+    let of_lab = texts.iter().filter_map(|text| retired::named(text));
     let of_plan = stage.world.plan().limits.replay.then_some(&retired::SQL_REPLAY);
 
     for setting in of_lab.chain(of_plan) {

@@ -1,0 +1,4 @@
+//! The trials that go through the real site.
+
+pub mod buyers;
+pub mod drill;
