@@ -47,8 +47,8 @@ fn pem(setting: &str, path: &str) -> Result<Vec<u8>, String> {
     }
     let bytes =
         std::fs::read(path).map_err(|error| format!("{path} (`{setting}`) can't be read: {error}"))?;
-    // PEM is ASCII, so this also decodes UTF-16.
-    let text: String = bytes.into_iter().filter(|byte| (1..128).contains(byte)).map(char::from).collect();
+    // Only the comments of a PEM file can have other letters than ASCII, so errors in them do no harm.
+    let (text, ..) = encoding_rs::UTF_8.decode(&bytes);
     let lines = text.split(['\r', '\n']).map(str::trim).filter(|line| !line.is_empty());
     Ok(lines.flat_map(|line| line.bytes().chain(*b"\n")).collect())
 }

@@ -99,13 +99,13 @@ fn restarted(store: &mut Store) -> Store {
 }
 
 fn restored(engine: &mut Engine) -> Store {
-    let dir = std::env::temp_dir().join(format!("plait-accounting-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let dir = scratch.path().join("accounting");
     let mut manifest = Manifest { format: 1, ..Manifest::default() };
     std::fs::create_dir(&dir).unwrap();
     sql::dump(engine, &dir, &mut manifest).unwrap();
 
     let (store, left_out) = sql::load(empty(), client(), &dir, &manifest, &[]).unwrap();
-    std::fs::remove_dir_all(&dir).unwrap();
     assert_eq!(left_out, [""; 0]);
     store
 }

@@ -199,10 +199,10 @@ mod long {
     #[test]
     #[ignore = "nightly"]
     fn the_data_of_real_servers_outlives_a_lost_disk_and_a_crash_of_all() {
-        let own = std::env::temp_dir().join(format!("plait-real-{}.cnf", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let own = scratch.path().join("real.cnf");
         std::fs::write(&own, "max_connections = 77\nbind_address = 0.0.0.0\n").expect("a temporary file");
         let cluster = start("real-data", &["--my-cnf", own.to_str().expect("UTF-8")]);
-        std::fs::remove_file(own).expect("it is ours");
         let Some(cluster) = cluster else { return };
         let sql = |node: &str, text: &str| drop(plait(&cluster, &["sql", node, "-e", text]).ok());
         assert_eq!(

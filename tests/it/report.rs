@@ -25,7 +25,8 @@ fn look(name: &str, page: &str, script: &str) -> Option<Value> {
     }
     let _turn = Turn::take(Company::Shared);
 
-    let home = std::env::temp_dir().join(format!("plait-report-{}-{name}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let home = scratch.path().join("report");
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let file = home.join("report.html");
     let (before, after) = page.rsplit_once(END).expect("a page has an end");
@@ -59,7 +60,6 @@ fn look(name: &str, page: &str, script: &str) -> Option<Value> {
     let mut seen: Value = serde_json::from_str(&attribute("data-seen")).expect("what was seen is JSON");
     seen["errors"] = attribute("data-errors").into();
     assert_eq!(attribute("data-ready"), "yes", "{seen}");
-    std::fs::remove_dir_all(&home).expect("a temporary directory can be removed");
     Some(seen)
 }
 
@@ -331,11 +331,11 @@ fn outages_are_measured_if_the_data_has_none() {
 
 #[test]
 fn the_report_of_the_readme_shows_its_nodes_at_once_and_speaks_plainly() {
-    let file = std::env::temp_dir().join(format!("plait-report-{}-seed.html", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let file = scratch.path().join("report.html");
     let words = ["chaos", "report", "--seed", "27", "--bug", "ClockReadBefore", "--out"];
     let ran = run(Command::new(binary("plait")).args(words).arg(&file), OPENED);
     let page = std::fs::read_to_string(&file).unwrap_or_else(|why| panic!("{why}: {ran}"));
-    std::fs::remove_file(&file).expect("it is ours");
 
     let script = r"
         const texts = [...run.operations.flatMap((op) => [op.asked, op.got, op.error]), ...run.violations.map((v) => v.what)];

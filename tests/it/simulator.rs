@@ -37,7 +37,8 @@ fn a_lost_update_is_found_made_small_and_drawn() {
     let mut seeds = ["1", "2", "3", "4", "5", "6", "7", "8", "9"].map(with_seed).into_iter();
     let seed = seeds.find(|seed| run(seed).json()["violations"][0]["invariant"] == "list-append/lost-update");
     let seed = seed.expect("one of the seeds loses an update");
-    let home = std::env::temp_dir().join(format!("plait-shrunk-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let home = scratch.path().join("shrunk");
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let (plan, page) = (home.join("plan.json"), home.join("report.html"));
     let [plan_name, page_name] = [&plan, &page].map(|path| path.to_str().expect("a path of ours is text"));
@@ -51,7 +52,6 @@ fn a_lost_update_is_found_made_small_and_drawn() {
     assert_eq!(drawn.code, Some(1), "{drawn}");
     let text = std::fs::read_to_string(&page).expect("a page");
     assert!(text.contains("lost-update") && text.len() < 2 << 20, "{} bytes", text.len());
-    std::fs::remove_dir_all(&home).expect("it was there");
 }
 
 #[test]

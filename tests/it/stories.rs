@@ -73,7 +73,8 @@ fn report(dir: &std::path::Path, words: &[&str]) -> Value {
 
 #[test]
 fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
-    let dir = std::env::temp_dir().join(format!("plait-blame-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let dir = scratch.path().join("blame");
     std::fs::create_dir_all(&dir).expect("a temporary directory");
     let seed = ["--seed", "27", "--bug", "ClockReadBefore"];
     let mut plan =
@@ -109,5 +110,4 @@ fn a_report_of_many_faults_blames_none_and_names_a_violation_once() {
     assert!(value(earlier) > value(wrong) && earlier["to_ms"].as_f64() <= wrong["from_ms"].as_f64());
 
     assert!(large["stories"][0]["safe"][0].to_string().contains("not found valid"), "{}", large["stories"]);
-    std::fs::remove_dir_all(dir).expect("it is ours");
 }

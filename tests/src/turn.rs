@@ -60,7 +60,8 @@ mod tests {
 
     #[test]
     fn a_test_that_is_alone_keeps_all_others_out() {
-        let directory = std::env::temp_dir().join(format!("plait-turns-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let directory = scratch.path().join("turns");
         std::fs::create_dir_all(&directory).unwrap();
         let other = || open(&directory.join("tests-running.lock"));
 
@@ -71,7 +72,5 @@ mod tests {
         let alone = lock(&directory, Company::Alone);
         assert!(other().try_lock_shared().is_err());
         drop(alone);
-
-        std::fs::remove_dir_all(&directory).unwrap();
     }
 }

@@ -125,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_trial_shows_what_its_nodes_wrote_and_the_chosen_part_of_its_history() {
-        let dir = std::env::temp_dir().join(format!("plait-explain-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("explain");
         std::fs::create_dir_all(&dir).expect("a temporary directory");
         let write = |name: &str, text: &str| std::fs::write(dir.join(name), text).expect("a temporary file");
         let line = |process| format!("{{\"process\":{process},\"type\":\"invoke\"}}\n");
@@ -147,6 +148,5 @@ mod tests {
             ["kill", "kill of a unit", "kill of a unit"]
         );
         assert_eq!(data["faults"][0]["nodes"], json!(["n1"]));
-        std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

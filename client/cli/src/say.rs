@@ -9,6 +9,7 @@ mod stdout;
 use clap::ValueEnum;
 use line::Shows;
 use plait_control::context::{News, Reporter};
+use plait_control::text;
 pub use plait_control::text::wrap;
 use std::io::{IsTerminal, Write};
 use std::time::Instant;
@@ -240,11 +241,11 @@ impl Reporter for Say {
     }
 }
 
-/// Lays out a table. Each column is as wide as its widest cell, counted in characters.
+/// Lays out a table. Each column is as wide as its widest cell on a terminal.
 pub fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or(0);
     let width = |c: usize| {
-        rows.iter().filter_map(|row| row.get(c)).map(|cell| cell.chars().count()).max().unwrap_or(0)
+        rows.iter().filter_map(|row| row.get(c)).map(|cell| text::columns(cell)).max().unwrap_or(0)
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();
@@ -252,7 +253,7 @@ pub fn table(rows: &[Vec<String>]) -> String {
         let mut line = String::new();
         for (c, cell) in row.iter().enumerate() {
             line.push_str(cell);
-            line.extend(std::iter::repeat_n(' ', widths[c] - cell.chars().count() + 2));
+            line.extend(std::iter::repeat_n(' ', widths[c] - text::columns(cell) + 2));
         }
         text.push_str(line.trim_end());
         text.push('\n');
@@ -268,6 +269,9 @@ mod tests {
     fn a_table_lines_up() {
         let rows = [vec!["node".into(), "state".into()], vec!["n1".into(), "Synced".into()]];
         assert_eq!(table(&rows), "node  state\nn1    Synced\n");
+
+        let rows = ["日本", "abc", "e\u{301}"].map(|cell| vec![cell.into(), "x".into()]);
+        assert_eq!(table(&rows), "日本  x\nabc   x\ne\u{301}     x\n");
     }
 
     #[test]

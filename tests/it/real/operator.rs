@@ -170,7 +170,7 @@ fn servers_that_refuse_or_hold_their_clients_are_not_called_available(cluster: &
 fn productions_own_files_start_and_their_promises_are_told() {
     let files = Cluster::new("real-files");
     let my_cnf = [
-        &b"# f\xfcr die Produktion\r\n[mysqld]\r\nuser = mysql\r\n"[..],
+        &b"# f\xc3\xbcr die Produktion\r\n[mysqld]\r\nuser = mysql\r\n"[..],
         b"innodb_flush_log_at_trx_commit=0\r\n",
     ]
     .concat();

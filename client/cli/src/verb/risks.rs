@@ -85,7 +85,7 @@ fn read(path: &Path) -> Res<Dump> {
         Fail::usage(format!("the risks of '{}' are not known", path.display()), why)
             .next("correct the file, or make the dump again")
     };
-    let (mut lines, mut splitter, mut dump) = (Lines::new(open(path)?), Splitter::default(), Dump::default());
+    let (mut splitter, mut dump) = (Splitter::default(), Dump::default());
     let take = |dump: &mut Dump, item: Item| {
         let Statement { line, bytes } = item.into_statement().map_err(|error| unclear(error.to_string()))?;
         dump.statement(&bytes)
@@ -93,11 +93,11 @@ fn read(path: &Path) -> Res<Dump> {
     };
     let mut statements = Vec::new();
     let damaged = |_| unclear("it is cut off or damaged, or its disk has failed".into());
+    let mut lines = Lines::new(open(path)?).map_err(damaged)?;
     while let Some(line) = lines.next().map_err(damaged)? {
-        let text = line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line);
-        let is_warning = !splitter.is_inside() && WARNINGS.iter().any(|warning| text.starts_with(warning));
+        let is_warning = !splitter.is_inside() && WARNINGS.iter().any(|warning| line.starts_with(warning));
         if !splitter.is_inside() {
-            dump.outer_line(text);
+            dump.outer_line(line);
         }
 
         let split = splitter.line(if is_warning { b"\n" } else { line }, &mut statements);

@@ -167,7 +167,8 @@ mod tests {
 
     #[test]
     fn a_cursor_survives_a_late_file_a_rotation_and_a_new_console() {
-        let home = std::env::temp_dir().join(format!("plait-feed-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let home = scratch.path().join("feed");
         let place = Place::new(home.clone(), "t").expect("a name");
         let paths = events::files(&place);
         let write = |node: usize, us: u64, position: u64| {
@@ -198,6 +199,5 @@ mod tests {
         write(1, 45, 2);
         read(&mut Feed::default());
         assert_eq!(seen, ["0.50.1", "1.40.1", "0.50.2", "0.60.3", "0.70.4", "1.45.2"]);
-        std::fs::remove_dir_all(home).expect("it is ours");
     }
 }

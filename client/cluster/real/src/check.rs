@@ -31,10 +31,11 @@ pub(crate) fn file(name: &str, text: &str, source: &str) -> Res<()> {
         return Ok(());
     }
 
-    let dir = std::env::temp_dir().join(format!("plait-check-{}", home::secret()?));
+    let scratch = tempfile::tempdir()
+        .map_err(|error| Fail::unfit("can't make a temporary directory", error.to_string()))?;
+    let dir = scratch.path().join("check");
     home::make_dir(&dir.join("tmp"))?;
     let complaints = if name == "my.cnf" { of_mariadb(text, &dir) } else { of_redis(name, text, &dir) };
-    home::remove_tree(&dir)?;
 
     let mut complaints = complaints?;
     if complaints.is_empty() {

@@ -46,14 +46,18 @@ pub fn words(services: &[Service]) -> String {
     if words.is_empty() { "none".to_owned() } else { words.join(",") }
 }
 
+fn decode(path: &std::path::Path, bytes: &[u8]) -> Res<String> {
+    plait_words::text::decode(bytes).map_err(|why| {
+        Fail::usage(format!("can't read {}", path.display()), why.to_string()).next("save it as UTF-8")
+    })
+}
+
 /// The text of a file that the user has added. It is empty if there is none.
 pub(crate) fn users_file(place: &Place, name: &str) -> Res<String> {
     let path = place.dir().join(name);
     match std::fs::read(&path) {
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(String::new()),
-        read => {
-            read.map(|bytes| production::decode(&bytes)).map_err(|error| Fail::file("read", &path, &error))
-        }
+        read => decode(&path, &read.map_err(|error| Fail::file("read", &path, &error))?),
     }
 }
 
@@ -69,7 +73,7 @@ impl Choice {
                         Fail::usage(format!("can't read '{value}' as {name}"), error.to_string())
                             .next("name a text file")
                     })?;
-                    choice.files.push((name, service, production::decode(&bytes)));
+                    choice.files.push((name, service, decode(value.as_ref(), &bytes)?));
                 }
                 None if key == REAL => choice.services = Some(parse(value)?),
                 None => others.push(flag),

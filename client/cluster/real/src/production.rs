@@ -87,14 +87,6 @@ const REDIS: [&str; 30] = [
 /// The number of Sentinels that must miss the primary, unless the user's file has another.
 const QUORUM: &str = "2";
 
-/// Decodes a file as editors save it. Bytes that are not UTF-8 count as Latin-1.
-pub(crate) fn decode(bytes: &[u8]) -> String {
-    plait_supervisor::text::decode(bytes).unwrap_or_else(|_| {
-        let latin1: String = bytes.iter().copied().map(char::from).collect();
-        latin1.replace("\r\n", "\n")
-    })
-}
-
 fn each_line(file: &str, adapt: impl Fn(&str) -> Option<String>) -> String {
     file.lines().map(|line| adapt(line).unwrap_or_else(|| format!("{OFF}{line}")) + "\n").collect()
 }
@@ -176,7 +168,9 @@ mod tests {
 
     #[test]
     fn mariadb_keeps_its_settings_and_loses_its_machine() {
-        let file = decode(b"# caf\xe9\r\n[mysqld]\r\nuser\t= mysql\r\nlog-bin=/var/log/bin # x\r\n!includedir /etc/mysql\r\nsync_binlog=1\r\n");
+        let file = String::from(
+            "# café\n[mysqld]\nuser\t= mysql\nlog-bin=/var/log/bin # x\n!includedir /etc/mysql\nsync_binlog=1\n",
+        );
         assert_eq!(in_force(&my_cnf(&file)), ["[mysqld]", "log_bin = bin", "sync_binlog=1"]);
 
         let options = "loose-wsrep-provider-options = 'gcache.dir=/data; gcs.fc_limit=4;'";

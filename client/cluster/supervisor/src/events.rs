@@ -135,7 +135,8 @@ mod tests {
 
     #[test]
     fn the_story_has_every_file_in_the_order_of_time() {
-        let home = std::env::temp_dir().join(format!("plait-story-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let home = scratch.path().join("story");
         let place = Place::new(home.clone(), "t").expect("a name");
         let write = |path: PathBuf, lines: &[String]| {
             std::fs::create_dir_all(path.parent().expect("a directory")).expect("a temporary directory");
@@ -154,6 +155,5 @@ mod tests {
         assert_eq!(names, ["elected", "killed", "process_ended", "elected"]);
         assert_eq!(harm_between(&events, 15, 30).as_deref(), Some("n2 was killed"));
         assert_eq!(harm_between(&events, 21, 30), None);
-        std::fs::remove_dir_all(home).expect("it is ours");
     }
 }

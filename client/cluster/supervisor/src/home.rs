@@ -400,7 +400,8 @@ mod tests {
 
     #[test]
     fn what_was_open_to_others_is_closed() {
-        let home = std::env::temp_dir().join(format!("plait-open-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let home = scratch.path().join("open");
         let (dir, outside, except) = (home.join("old/run"), home.join("outside"), home.join("old/except"));
         std::fs::create_dir_all(&dir).expect("a temporary directory");
         for file in [dir.join("n1.toml"), outside.clone(), except.clone()] {
@@ -413,12 +414,12 @@ mod tests {
         assert_eq!((mode(&dir), mode(&dir.join("n1.toml"))), (0o700, 0o600));
         assert_eq!(mode(&outside), 0o644, "a link leads to what is not the cluster's");
         assert_eq!(mode(&except), 0o644);
-        std::fs::remove_dir_all(&home).expect("it is ours");
     }
 
     #[test]
     fn a_lock_is_held_by_one() {
-        let dir = std::env::temp_dir().join(format!("plait-lock-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("lock");
         make_dir(&dir).expect("a temporary directory");
         let path = dir.join("lock");
         let first = Lock::take(&path, Duration::ZERO).expect("it can be opened");
@@ -426,6 +427,5 @@ mod tests {
         assert!(Lock::take(&path, Duration::from_millis(20)).expect("it can be opened").is_none());
         drop(first);
         assert!(Lock::take(&path, Duration::ZERO).expect("it can be opened").is_some());
-        std::fs::remove_dir_all(&dir).expect("it is ours");
     }
 }

@@ -75,7 +75,8 @@ mod tests {
 
     #[test]
     fn a_log_is_followed_by_whole_lines() {
-        let path = std::env::temp_dir().join(format!("plait-tail-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let path = scratch.path().join("tail");
         std::fs::write(&path, "a\nb\nc").expect("a temporary file");
         assert_eq!(tail(&path, 2), "b\nc");
         let mut at = 0;
@@ -84,6 +85,5 @@ mod tests {
         assert_eq!(grown(&path, &mut at), ["cd"]);
         std::fs::write(&path, "x\n").expect("a temporary file");
         assert_eq!(grown(&path, &mut at), ["x"], "a rotated log is read from its beginning");
-        std::fs::remove_file(path).expect("it is ours");
     }
 }

@@ -60,14 +60,19 @@ pub fn quoted(word: &str) -> String {
     }
 }
 
-/// Breaks a text between words into lines of at most `width` characters.
+/// The columns that a text takes on a terminal. A Japanese character takes two, and a combining accent none.
+pub fn columns(text: &str) -> usize {
+    unicode_width::UnicodeWidthStr::width(text)
+}
+
+/// Breaks a text between words into lines of at most `width` columns.
 pub fn wrap(text: &str, width: usize) -> String {
     let mut lines = vec![String::new()];
     for word in text.split(' ') {
         let line = lines.last_mut().expect("there is always one");
         if line.is_empty() {
             line.push_str(word);
-        } else if line.chars().count() + 1 + word.chars().count() <= width {
+        } else if columns(line) + 1 + columns(word) <= width {
             line.push(' ');
             line.push_str(word);
         } else {
@@ -77,22 +82,35 @@ pub fn wrap(text: &str, width: usize) -> String {
     lines.join("\n")
 }
 
-/// Decodes text as editors save it: UTF-8 or UTF-16, with or without a byte order mark, with any line ends. The error
-/// is the number of the first line that is not valid.
-pub fn decode(bytes: &[u8]) -> Result<String, usize> {
-    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = rest.as_chunks().0.iter().copied().map(unit).collect();
-        let lines = char::decode_utf16(units.iter().copied()).map_while(Result::ok).filter(|c| *c == '\n');
-        String::from_utf16(&units).map_err(|_| 1 + lines.count())
+/// The reason why a file is no text.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct NotText {
+    /// The first line that is at fault.
+    pub line: usize,
+    pub why: &'static str,
+}
+
+impl std::fmt::Display for NotText {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "line {} {}", self.line, self.why)
+    }
+}
+
+/// Decodes a user's file. It is UTF-8 unless a byte order mark says otherwise, and may have any line ends.
+pub fn decode(bytes: &[u8]) -> Result<String, NotText> {
+    let (text, encoding, has_errors) = encoding_rs::UTF_8.decode(bytes);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+
+    // UTF-16 without a byte order mark is often valid UTF-8, with a NUL beside each letter.
+    let Some(at) = text.find(|c| c == '\0' || has_errors && c == char::REPLACEMENT_CHARACTER) else {
+        return Ok(text);
     };
-    let text = match bytes {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        _ => str::from_utf8(bytes)
-            .map_err(|e| bytes[..e.valid_up_to()].split(|byte| *byte == b'\n').count())?
-            .to_owned(),
+    let why = match encoding_rs::Encoding::for_bom(bytes) {
+        None => "is not UTF-8, and the file has no byte order mark",
+        Some(_) if encoding == encoding_rs::UTF_8 => "is not UTF-8",
+        Some(_) => "is not UTF-16, although the file's byte order mark says so",
     };
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
+    Err(NotText { line: line_at(&text, at).0, why })
 }
 
 /// Rewords the error of a TOML file in which `line` is at fault.
@@ -118,6 +136,32 @@ pub fn line_at(text: &str, byte: usize) -> (usize, &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_is_read_or_refused_with_its_line_and_cause() {
+        let wide =
+            |text: &str, unit: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        for bytes in [
+            "a\né\u{fffd}".into(),
+            "\u{feff}a\r\né\u{fffd}".into(),
+            wide("\u{feff}a\ré\u{fffd}", u16::to_le_bytes),
+            wide("\u{feff}a\r\né\u{fffd}", u16::to_be_bytes),
+        ] {
+            assert_eq!(decode(&bytes).as_deref(), Ok("a\né\u{fffd}"));
+        }
+
+        for (bytes, refusal) in [
+            (b"a\rb\r\xe9".to_vec(), "line 3 is not UTF-8, and the file has no byte order mark"),
+            (wide("a\nb", u16::to_le_bytes), "line 1 is not UTF-8, and the file has no byte order mark"),
+            (b"\xef\xbb\xbfa\n\xe9".to_vec(), "line 2 is not UTF-8"),
+            (
+                b"\xff\xfea\0\n\0b".to_vec(),
+                "line 2 is not UTF-16, although the file's byte order mark says so",
+            ),
+        ] {
+            assert_eq!(decode(&bytes).unwrap_err().to_string(), refusal);
+        }
+    }
 
     #[test]
     fn spans_and_sizes_read_well() {

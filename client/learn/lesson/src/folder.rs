@@ -142,8 +142,9 @@ pub(crate) fn text_of(id: &str, dir: &Path, files: &Files, file: &str) -> Res<St
         Some(bytes) if bytes.len() > TEXT_BYTES_MAX => {
             Err(unreadable(&dir.join(file), format!("it has more than {} KiB", TEXT_BYTES_MAX >> 10)))
         }
-        Some(bytes) => decode(bytes)
-            .map_err(|line| wrong(id, &dir.join(file), line, "this is not UTF-8; save the file as UTF-8")),
+        Some(bytes) => decode(bytes).map_err(|fault| {
+            wrong(id, &dir.join(file), fault.line, &format!("this {}; save the file as UTF-8", fault.why))
+        }),
     }
 }
 

@@ -3,6 +3,7 @@
 //! The result is a flat list of pieces, never HTML. Invariant: HTML in the source becomes text, a picture becomes its
 //! description, and only a link to a web page keeps its address.
 
+use plait_words::text::columns;
 use pulldown_cmark::{Event, HeadingLevel, Parser, Tag};
 use serde::Serialize;
 
@@ -146,7 +147,7 @@ impl Page {
         let room = self.width.saturating_sub(self.elements.iter().map(|element| element.margin.len()).sum());
         let mut line = String::new();
         for word in std::mem::take(&mut self.words).split_ascii_whitespace() {
-            if !line.is_empty() && line.chars().count() + 1 + word.chars().count() > room {
+            if !line.is_empty() && columns(&line) + 1 + columns(word) > room {
                 self.line(&std::mem::take(&mut line));
             }
             line.extend((!line.is_empty()).then_some(' '));

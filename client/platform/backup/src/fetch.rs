@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn reserved_space_does_not_count_as_fetched() {
-        let dir = std::env::temp_dir().join(format!("plait-fetch-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("fetch");
         std::fs::create_dir_all(dir.join("sql")).unwrap();
         std::fs::write(dir.join("small"), "seven..").unwrap();
         let table = File::create(dir.join("sql/table")).unwrap();
@@ -78,7 +79,6 @@ mod tests {
             table.write_all_at(&vec![1; 2 << 20], at).unwrap();
         }
         let counted = written_bytes(&dir);
-        std::fs::remove_dir_all(&dir).unwrap();
         assert_eq!(counted, (4 << 20) + 7);
     }
 }

@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn an_exchange_in_steps_loses_neither_side_wherever_it_ends() {
-        let dir = std::env::temp_dir().join(format!("plait-exchange-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let dir = scratch.path().join("exchange");
         let (first, second) = (dir.join("first"), dir.join("second"));
         let steps = [
             (first.clone(), parked(&first)),
@@ -77,6 +78,5 @@ mod tests {
         exchange_in_steps(&first, &second).expect("it is exchanged");
         assert_eq!(contents(), ["1", "2"]);
         assert!(move_to_free_name(&first, &second).is_err());
-        fs::remove_dir_all(dir).expect("it is ours");
     }
 }

@@ -31,7 +31,8 @@ mod tests {
 
     #[test]
     fn no_link_leads_to_the_files_of_others() {
-        let top = std::env::temp_dir().join(format!("plait-shrink-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let top = scratch.path().join("shrink");
         let large = 2 * STEP_BYTES + 1;
         let files = ["copy/sql/table", "others/linked", "others/named", "others/inside"];
         for file in files.map(|name| top.join(name)) {
@@ -45,7 +46,6 @@ mod tests {
         shrink(&top.join("copy")).unwrap();
 
         let sizes = files.map(|name| fs::metadata(top.join(name)).unwrap().len());
-        fs::remove_dir_all(&top).unwrap();
         assert_eq!(sizes, [0, large, large, large]);
     }
 }

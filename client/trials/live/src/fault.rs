@@ -294,7 +294,6 @@ pub fn read(text: &str, file: &str) -> Res<(Vec<Fault>, u64)> {
         Fail::usage(format!("{file} is not a valid plan"), why)
             .next("take one that `plait chaos run --seed N --print-plan` wrote, or a former run's plan.json")
     };
-    let text = text.trim_start_matches('\u{feff}');
     let mut value: Value =
         serde_json::from_str(text).map_err(|why| no_plan(format!("this is not JSON: {why}")))?;
     if value["schema"] != SCHEMA {

@@ -168,8 +168,7 @@ fn read_plan(ctx: &Context, faults: &Faults) -> Res<(Option<Vec<Fault>>, Option<
     let name = file.display().to_string();
     let unreadable = |why: String| Fail::usage(format!("{name} can't be read"), why).next("name a plan.json");
     let bytes = std::fs::read(file).map_err(|why| unreadable(why.to_string()))?;
-    let text = plait_control::text::decode(&bytes)
-        .map_err(|line| unreadable(format!("line {line} is not UTF-8")))?;
+    let text = plait_control::text::decode(&bytes).map_err(|why| unreadable(why.to_string()))?;
 
     let (faults, span_ms) = fault::read(&text, &name)?;
     plait_world::plan::Plan::warnings(&text)

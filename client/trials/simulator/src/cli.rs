@@ -463,8 +463,8 @@ pub fn read_plan(file: &std::path::Path) -> Result<Plan, Usage> {
             file.display()
         ))
     })?;
-    let text = plait_control::text::decode(&bytes)
-        .map_err(|line| Usage(format!("{}: line {line} is not UTF-8", file.display())))?;
+    let text =
+        plait_control::text::decode(&bytes).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
 
     let plan = Plan::parse(&text).map_err(|why| Usage(format!("{}: {why}", file.display())))?;
     Plan::warnings(&text).iter().for_each(|warning| eprintln!("! {}: {warning}", file.display()));

@@ -149,8 +149,9 @@ impl Accepted {
             }
             Err(e) if e.kind() == ErrorKind::NotFound && options.accepted.is_none() => String::new(),
             Err(e) => return Err(unreadable(&e.to_string()).next("--accept makes this file")),
-            Ok(bytes) => text::decode(&bytes)
-                .map_err(|_| unreadable("it is neither UTF-8 nor UTF-16").next("save it as UTF-8"))?,
+            Ok(bytes) => {
+                text::decode(&bytes).map_err(|why| unreadable(&why.to_string()).next("save it as UTF-8"))?
+            }
         };
         Accepted::parse(&text, database)
             .map_err(|why| unreadable(&why).next("correct that line, as in: ignore table audit"))

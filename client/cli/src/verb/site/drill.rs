@@ -49,8 +49,7 @@ fn listed(path: &Path) -> Res<Vec<String>> {
     if read.map_err(|e| unusable(e.to_string()))? as u64 > LIST_BYTES_MAX {
         return Err(unusable(format!("it has more than {}", say::bytes(LIST_BYTES_MAX))));
     }
-    let text = plait_control::text::decode(&bytes).ok().filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| unusable("it is neither UTF-8 nor UTF-16".into()))?;
+    let text = plait_control::text::decode(&bytes).map_err(|why| unusable(why.to_string()))?;
     let lines =
         text.split(['\n', '\r']).map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
     let addresses: Vec<String> = lines.map(str::to_owned).collect();

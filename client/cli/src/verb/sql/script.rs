@@ -106,7 +106,7 @@ impl<'a> Script<'a> {
             None => fail,
         };
 
-        let mut input = input::Lines::new(BufReader::new(input));
+        let mut input = input::Lines::new(BufReader::new(input))?;
         while !splitter.has_quit()
             && let Some(line) = input.next().map_err(in_file)?
         {

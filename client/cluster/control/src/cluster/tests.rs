@@ -22,7 +22,8 @@ fn cluster(more: &str) -> Cluster {
 
 #[test]
 fn a_new_cluster_reads_back_and_keeps_its_comments() {
-    let dir = std::env::temp_dir().join(format!("plait-cluster-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let dir = scratch.path().join("cluster");
     let place = Place::new(dir.clone(), "a").expect("a name");
     let mut cluster = cluster("# mine\ntiming_scale = 4\n");
     cluster.born = true;
@@ -32,7 +33,6 @@ fn a_new_cluster_reads_back_and_keeps_its_comments() {
     assert_eq!((again.born, again.base, &again.id), (true, 13400, &cluster.id));
     assert!(again.text().contains("# mine") && again.text().contains("timing_scale = 4"));
     assert_ne!(again.id, Cluster::new(13300).expect("randomness").id, "each cluster has an id of its own");
-    std::fs::remove_dir_all(dir).expect("it is ours");
 }
 
 #[test]
@@ -100,7 +100,8 @@ fn a_node_is_told_its_own_ports_and_the_owners_values() {
 
 #[test]
 fn two_empty_nodes_are_refused_and_one_is_not() {
-    let dir = std::env::temp_dir().join(format!("plait-empty-{}", std::process::id()));
+    let scratch = tempfile::tempdir().unwrap();
+    let dir = scratch.path().join("empty");
     let place = Place::new(dir.clone(), "a").expect("a name");
     let give = |slot: Slot| {
         home::make_dir(&place.node(slot)).expect("a directory");
@@ -112,7 +113,6 @@ fn two_empty_nodes_are_refused_and_one_is_not() {
     assert!(fail.next[1].contains("plait bootstrap --node n1"), "{fail}");
     give(Slot::ALL[2]);
     refuse_two_empty(&place).expect("one alone may join again");
-    std::fs::remove_dir_all(dir).expect("it is ours");
 }
 
 #[test]

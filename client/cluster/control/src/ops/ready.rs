@@ -396,7 +396,8 @@ mod tests {
 
     #[test]
     fn a_start_may_take_longer_the_more_data_a_node_has() {
-        let home = std::env::temp_dir().join(format!("plait-loading-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let home = scratch.path().join("loading");
         let place = Place::new(home.clone(), "default").expect("a name");
         assert_eq!(loading(&place), Duration::ZERO);
         let dir = place.node(Slot::ALL[1]).join("checkpoint");
@@ -404,6 +405,5 @@ mod tests {
             (0..1_u64 << 20).flat_map(|n| n.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes()).collect();
         std::fs::create_dir_all(&dir).and_then(|()| std::fs::write(dir.join("db"), data)).expect("a file");
         assert_eq!(loading(&place), Duration::from_secs(2));
-        std::fs::remove_dir_all(home).expect("it is removed");
     }
 }

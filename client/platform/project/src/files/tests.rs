@@ -11,11 +11,8 @@ const BEGIN: &str = "name: shop\ntype: php:8.10\n";
 /// Reads a project with these files. A text that begins with `->` makes a symbolic link.
 fn project(files: &[(&str, &[u8])]) -> Res<Files> {
     static NUMBER: AtomicU32 = AtomicU32::new(0);
-    let outer = std::env::temp_dir().join(format!(
-        "plait-project-{}-{}",
-        std::process::id(),
-        NUMBER.fetch_add(1, Relaxed)
-    ));
+    let scratch = tempfile::tempdir().unwrap();
+    let outer = scratch.path().join("project");
     for (path, bytes) in [("../outside.yaml", &b"a: b"[..]), (APP, BEGIN.as_bytes())].iter().chain(files) {
         let path = outer.join("project").join(path);
         std::fs::create_dir_all(path.parent().expect("a directory")).expect("it is ours");
@@ -25,7 +22,6 @@ fn project(files: &[(&str, &[u8])]) -> Res<Files> {
         }
     }
     let files = read(&outer.join("project"));
-    std::fs::remove_dir_all(outer).expect("it is ours");
     files
 }
 
@@ -215,8 +211,12 @@ http://{default}/: { type: upstream, upstream: shop, cache: { enabled: true } }"
 #[test]
 fn a_php_ini_reads_the_same_however_it_was_saved() {
     let wide: Vec<u8> = "\u{feff}; é\r\na = 1\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    for bytes in [&wide[..], b"; \xe9\ra = 1\r", "\u{feff}; é\na = 1\n".as_bytes()] {
+    for bytes in [&wide[..], "; é\ra = 1\r".as_bytes(), "\u{feff}; é\na = 1\n".as_bytes()] {
         assert_eq!(project(&[("php.ini", bytes)]).expect("it is sound").cloud.php_ini, "; é\na = 1\n");
     }
+    assert!(
+        refusal(project(&[("php.ini", b"; \xe9\n")]))
+            .contains("line 1 is not UTF-8, and the file has no byte order mark")
+    );
     assert!(refusal(project(&[("php.ini", b"->../outside.yaml")])).contains("outside the project"));
 }

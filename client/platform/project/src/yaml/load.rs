@@ -85,12 +85,8 @@ impl Loader<'_> {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(at.wrong(format!("{shown} is larger than {}", text::bytes(FILE_BYTES_MAX as u64))));
         }
-        // What is neither UTF-8 nor UTF-16 is taken for Latin-1, as old editors of Windows save it.
-        let text = text::decode(&bytes).or_else(|_| {
-            text::decode(String::from_iter(bytes.iter().map(|byte| char::from(*byte))).as_bytes())
-        });
-        let text = text.ok().filter(|text| !text.contains('\0'));
-        let text = text.ok_or_else(|| at.wrong(format!("{shown} is no text in UTF-8 or UTF-16")))?;
+        let text =
+            text::decode(&bytes).map_err(|why| at.wrong(format!("{shown}: {why}; save it as UTF-8")))?;
         self.grow(at, bytes.len() / 4, 0)?;
         Ok((real, text))
     }

@@ -86,8 +86,7 @@ fn text(path: &Path) -> Res<String> {
         return Err(unreadable(path, why).next("keep only the tables and rows that the sessions need"));
     }
 
-    decode(&bytes)
-        .map_err(|line| unreadable(path, format!("line {line} is not UTF-8")).next("save it as UTF-8"))
+    decode(&bytes).map_err(|why| unreadable(path, why).next("save it as UTF-8"))
 }
 
 /// The file that a `SOURCE` of this scenario names.

@@ -244,7 +244,8 @@ mod tests {
 
     #[test]
     fn each_spelling_of_each_variable_has_the_same_effect() {
-        let file = std::env::temp_dir().join(format!("plait-variable-{}", std::process::id()));
+        let scratch = tempfile::tempdir().unwrap();
+        let file = scratch.path().join("variable");
         std::fs::write(&file, "it's\r\n").unwrap();
         let others = [("MYSQL_USER", "u"), ("MYSQL_PASSWORD", "p"), ("MYSQL_ROOT_PASSWORD", "r")];
 
@@ -266,7 +267,6 @@ mod tests {
                 assert_eq!(statements(format!("{prefix}{short}_FILE"), file.to_str().unwrap()), wanted);
             }
         }
-        std::fs::remove_file(file).unwrap();
     }
 
     #[test]
