@@ -24,16 +24,16 @@ cluster *words: build-cluster
 
 # Build the playground as a static site and as the one file plait.html, in target/playground; installs Rust's target for WebAssembly
 playground:
-    ./client/learn/play/site
+    ./learn/play/site
 
 # Build the manual as web pages with a search, in target/playground/manual; installs mdBook below target/
 manual:
-    ./client/programs/manual
+    ./cli/programs/manual
 
 # Pack the programs, the playground, the manual, the labs, completions and licences into an archive and a .deb in target/dist
 dist: build playground manual
-    ./client/programs/optimise
-    ./client/programs/dist {{ quote(target / "packed") }} {{ quote(target / "dist") }}
+    ./cli/programs/optimise
+    ./cli/programs/dist {{ quote(target / "packed") }} {{ quote(target / "dist") }}
 
 # Check the simulator and real clusters; `just test nightly` runs the long tier, and `just test fmt real` runs only these steps
 test *steps:
@@ -68,7 +68,7 @@ fuzz *words:
 doc:
     cargo doc --no-deps --workspace --open
 
-# Generate the code of all .proto files again, in proto/ and vendor/
+# Generate the code of all .proto files again, in proto/
 proto:
     cargo run --manifest-path proto/gen/Cargo.toml --target-dir target/proto-gen
 

@@ -267,7 +267,7 @@ def grading() -> Iterator[Row]:
     """Grades the solution of each assignment. A wrong program takes less time, because the grader stops at its first failure."""
     programs = tomllib.loads((TOP / "tests/it/labs/solutions.toml").read_text())
     for lab in programs:
-        [starter] = TOP.glob(f"labs/{lab}-*/*.py")
+        [starter] = TOP.glob(f"learn/labs/{lab}-*/*.py")
         source = starter.read_text()
         for old, new in programs[lab]["solution"]["edits"]:
             source = source.replace(old, new)

@@ -3,10 +3,10 @@
 use std::path::Path;
 
 fn main() -> std::io::Result<()> {
-    println!("cargo::rerun-if-changed=../labs");
+    println!("cargo::rerun-if-changed=../learn/labs");
 
     let mut lines = Vec::new();
-    for entry in std::fs::read_dir("../labs")? {
+    for entry in std::fs::read_dir("../learn/labs")? {
         let folder = entry?.path();
         let Ok(plan) = std::fs::read_to_string(folder.join("lab.toml")) else { continue };
         // The playground's own tests run the labs that need its commands.

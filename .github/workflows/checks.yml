@@ -102,10 +102,10 @@ jobs:
       - name: The tag is the version
         if: github.ref_type == 'tag'
         run: test "$(./target/release/plait --version)" = "plait ${GITHUB_REF_NAME#v}"
-      - run: ./client/programs/optimise
-      - run: ./client/learn/play/site
-      - run: ./client/programs/manual
-      - run: ./client/programs/dist target/packed target/dist
+      - run: ./cli/programs/optimise
+      - run: ./learn/play/site
+      - run: ./cli/programs/manual
+      - run: ./cli/programs/dist target/packed target/dist
       - run: apt-get install -qy --no-install-recommends ./target/dist/*.deb && plait run -- plait sql -e 'SELECT 1'
       - if: runner.arch == 'X64'
         run: tar -C target -czf target/dist/playground.tar.gz playground

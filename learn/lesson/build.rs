@@ -11,7 +11,7 @@ fn entries(dir: &Path) -> Vec<PathBuf> {
 }
 
 fn main() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../labs");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../labs");
     println!("cargo:rerun-if-changed={}", root.display());
     let name = |path: &Path| path.file_name().expect("it has a name").to_string_lossy().into_owned();
     let mut code = String::from("&[");

@@ -10,15 +10,13 @@ use std::path::{Path, PathBuf};
 const AROUND: usize = 5;
 
 fn main() {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let read = |path: &str| {
         println!("cargo:rerun-if-changed={}", root.join(path).display());
         std::fs::read_to_string(root.join(path)).unwrap_or_else(|why| panic!("{path}: {why}"))
     };
     let mut code = String::from("&[");
-    for quote in
-        read("client/learn/play/challenges.toml").lines().filter_map(|line| line.strip_prefix("quote = "))
-    {
+    for quote in read("learn/play/challenges.toml").lines().filter_map(|line| line.strip_prefix("quote = ")) {
         let quote = quote.trim().trim_matches('"');
         let (path, wanted) = quote.split_once(": ").expect("a quote is `PATH: TEXT`");
         let text = read(path);

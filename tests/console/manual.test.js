@@ -1,4 +1,4 @@
-// Opens the manual that `client/programs/manual` has built, from its files, as a user of the package does.
+// Opens the manual that `cli/programs/manual` has built, from its files, as a user of the package does.
 import assert from "node:assert/strict";
 import { existsSync, readFileSync, readdirSync } from "node:fs";
 import { join, resolve } from "node:path";

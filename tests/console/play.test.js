@@ -304,7 +304,7 @@ test("a link names a lab by its number", async () => {
 
 test("an instructor's lab opens from its files, as Windows saves them", async () => {
   await visit("#seed=0");
-  const file = (name, encoding) => ({ name, mimeType: "text/plain", buffer: Buffer.from(`\ufeff${readFileSync(new URL(`../../labs/02-conflict/${name}`, import.meta.url))}`.replaceAll("\n", "\r\n"), encoding) });
+  const file = (name, encoding) => ({ name, mimeType: "text/plain", buffer: Buffer.from(`\ufeff${readFileSync(new URL(`../../learn/labs/02-conflict/${name}`, import.meta.url))}`.replaceAll("\n", "\r\n"), encoding) });
   await leaving(() => page.setInputFiles("input[type=file]", [file("lab.toml", "utf16le"), file("text.md", "utf8")]));
   await page.getByLabel("Ben, at his COMMIT").check();
   await press("Predict");

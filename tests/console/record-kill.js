@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { recordKill } from "./recording.js";
 
-const FILE = new URL("../../client/cluster/console/page/play/recorded-kill.json", import.meta.url);
+const FILE = new URL("../../learn/console/page/play/recorded-kill.json", import.meta.url);
 const [BEFORE_MS, AFTER_MS] = [5000, 11000];
 // No time of day is below this number of milliseconds, and no other figure is above it.
 const TIME_OF_DAY_MIN = 1e12;

@@ -13,14 +13,14 @@ const LIMIT: Duration = Duration::from_secs(120);
 fn a_missing_or_stale_tool_is_built_and_plait_is_left_alone() {
     let cluster = Cluster::new("checkout");
     let (root, target) = (cluster.home.join("a checkout"), cluster.home.join("other target"));
-    fs::create_dir_all(root.join("client/programs/src")).expect("a directory");
+    fs::create_dir_all(root.join("cli/programs/src")).expect("a directory");
     let write = |name: &str, body: &str| {
-        let path = root.join(format!("client/programs/src/{name}.rs"));
+        let path = root.join(format!("cli/programs/src/{name}.rs"));
         fs::write(path, format!("fn main() {{ {body} }}")).expect("a source");
     };
     let mut manifest = "[workspace]\n[package]\nname = 'plait'\nedition = '2024'\n".to_owned();
     for name in ["plait", "plait-chaos", "plait-bench"] {
-        manifest += &format!("[[bin]]\nname = '{name}'\npath = 'client/programs/src/{name}.rs'\n");
+        manifest += &format!("[[bin]]\nname = '{name}'\npath = 'cli/programs/src/{name}.rs'\n");
         write(name, &format!("print!(\"{name}\")"));
     }
     fs::write(root.join("Cargo.toml"), manifest).expect("a manifest");

@@ -81,8 +81,8 @@ fn check_manual(share: &Path) {
     let mut missing = links::missing_pages(&manual);
 
     for source in sources() {
-        if source.path.starts_with("labs/") {
-            if !share.join("plait").join(&source.path).exists() {
+        if let Some(path) = source.path.strip_prefix("learn/labs/") {
+            if !share.join("plait/labs").join(path).exists() {
                 missing.push(source.path);
             }
         } else if source.path.ends_with(".md")
@@ -140,7 +140,7 @@ fn programs_that_are_too_old_are_refused_by_name() {
 #[test]
 fn the_archive_has_programs_that_run_anywhere_and_all_licences() {
     let cluster = Cluster::new("archive");
-    let mut dist = Command::new(root().join("client/programs/dist"));
+    let mut dist = Command::new(root().join("cli/programs/dist"));
     dist.arg(binary("plait").parent().expect("a directory")).arg(&cluster.home);
     let bugs = run(Command::new(binary("plait-chaos")).args(["list", "--json"]), LIMIT).ok().json();
     if crate::readings::list(&bugs["bugs"]).iter().all(|bug| bug["built"] == true) {

@@ -128,7 +128,7 @@ macro_rules! lab {
     };
 }
 
-// `tests/build.rs` writes a call of this macro for each folder in `labs/`.
+// `tests/build.rs` writes a call of this macro for each folder in `learn/labs/`.
 include!(concat!(env!("OUT_DIR"), "/labs.rs"));
 
 #[test]

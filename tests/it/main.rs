@@ -59,6 +59,7 @@ mod simulator;
 mod site;
 mod sizes;
 mod space;
+mod spellings;
 mod sql;
 mod stories;
 mod surface;

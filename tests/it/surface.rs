@@ -79,7 +79,7 @@ fn image(source: &Path, surface: &mut Surface) {
         }
     }
 
-    let command = read("client/programs/container-start");
+    let command = read("cli/programs/container-start");
     let defaults = command.split("${").skip(1).filter_map(|rest| rest.split_once('}'));
     surface.extend(defaults.map(|(default, _)| format!("image default {default}")));
 }

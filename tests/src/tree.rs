@@ -24,7 +24,7 @@ impl Source {
     /// True for generated files and for copies of other people's code. Style rules do not apply to them.
     pub fn is_generated(&self) -> bool {
         self.path.starts_with("proto/src/gen/")
-            || self.path.starts_with("vendor/")
+            || self.path.starts_with("proto/raft-proto")
             || self.path.ends_with("Cargo.lock")
             || self.path.ends_with("package-lock.json")
     }

@@ -7,7 +7,8 @@ use pulldown_cmark::Event;
 use std::fs;
 
 /// The directories in which a path of the source begins.
-const SOURCE_DIRECTORIES: [&str; 6] = ["bench/", "chaos/", "client/", "node/", "proto/", "tests/"];
+const SOURCE_DIRECTORIES: [&str; 8] =
+    ["bench/", "chaos/", "cli/", "client/", "learn/", "node/", "proto/", "tests/"];
 
 fn pages() -> Vec<Source> {
     sources().into_iter().filter(|source| source.path.ends_with(".md")).collect()
@@ -51,7 +52,9 @@ fn the_manual_names_source_files_that_exist() {
     let is_source = |path: &str| SOURCE_DIRECTORIES.iter().any(|top| path.starts_with(top));
 
     let mut missing = Vec::new();
-    for page in pages().iter().filter(|page| page.path != "CHANGELOG.md" && !page.path.starts_with("labs/")) {
+    for page in
+        pages().iter().filter(|page| page.path != "CHANGELOG.md" && !page.path.starts_with("learn/labs/"))
+    {
         for event in events(&page.text) {
             let Event::Code(path) = event else { continue };
             if is_source(&path) && is_plain(&path) && !root().join(&*path).exists() {

@@ -2,6 +2,7 @@
 //!
 //! Each test is named after its rule. If it fails, it lists every line that breaks the rule.
 
+mod layers;
 mod links;
 mod removals;
 mod systems;
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 
 /// Directories of pure code, which depends only on its inputs. Such code uses no clock, socket, file, thread
 /// or random source, and never iterates in random order.
-const PURE: [&str; 12] = [
+const PURE: [&str; 13] = [
     "node/base",
     "node/consensus",
     "node/store",
@@ -22,225 +23,9 @@ const PURE: [&str; 12] = [
     "node/wire",
     "chaos/load",
     "chaos/check",
-    "chaos/story",
-    "client/learn/play",
-];
-
-/// For each Plait crate, the Plait crates that it may depend on. An unlisted crate may depend on none.
-const MAY_SEE: &[(&str, &[&str])] = &[
-    ("plait-base", &[]),
-    ("plait-consensus", &["plait-base"]),
-    ("plait-store", &["plait-base"]),
-    ("plait-sql", &["plait-base", "plait-store"]),
-    ("plait-wire", &["plait-base"]),
-    ("plait-lua", &[]),
-    ("plait-cache", &["plait-base", "plait-lua", "plait-wire"]),
-    ("plait-files", &["plait-base"]),
-    (
-        "plait-replica",
-        &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-cache", "plait-files"],
-    ),
-    ("plait-mount", &["plait-base", "plait-files"]),
-    ("plait-proto", &["plait-base"]),
-    // The host uses a node through the types of `replica` and `sql`. It must not use consensus directly.
-    ("plait-host", &["plait-base", "plait-sql", "plait-replica", "plait-wire", "plait-proto", "plait-mount"]),
-    ("plait-library", &["plait-proto", "plait-wire"]),
-    (
-        "plait-supervisor",
-        &[
-            "plait-aim",
-            "plait-library",
-            "plait-load",
-            "plait-proto",
-            "plait-story",
-            "plait-wire",
-            "plait-words",
-        ],
-    ),
-    ("plait-aim", &["plait-proto", "plait-wire"]),
-    ("plait-words", &["plait-load"]),
-    ("plait-scenario", &["plait-base", "plait-load", "plait-wire", "plait-words"]),
-    ("plait-explore", &["plait-base", "plait-play", "plait-scenario", "plait-words"]),
-    ("plait-generate", &["plait-base", "plait-explore", "plait-play", "plait-scenario", "plait-words"]),
-    ("plait-lesson", &["plait-story", "plait-words"]),
-    (
-        "plait-play",
-        &[
-            "plait-scenario",
-            "plait-base",
-            "plait-consensus",
-            "plait-lesson",
-            "plait-load",
-            "plait-replica",
-            "plait-sql",
-            "plait-store",
-            "plait-story",
-            "plait-wire",
-            "plait-words",
-            "plait-world",
-        ],
-    ),
-    (
-        "plait-real",
-        &["plait-base", "plait-library", "plait-load", "plait-mount", "plait-proto", "plait-supervisor"],
-    ),
-    // It needs `plait-mount` to remove mounts left by dead nodes.
-    (
-        "plait-control",
-        &[
-            "plait-base",
-            "plait-library",
-            "plait-load",
-            "plait-mount",
-            "plait-proto",
-            "plait-real",
-            "plait-supervisor",
-            "plait-wire",
-            "plait-words",
-        ],
-    ),
-    ("plait-trial", &["plait-control", "plait-load", "plait-proto", "plait-report", "plait-wire"]),
-    ("plait-site", &["plait-control", "plait-library", "plait-load", "plait-proto", "plait-trial"]),
-    ("plait-sweep", &["plait-control", "plait-library", "plait-load", "plait-site", "plait-trial"]),
-    ("plait-backup", &["plait-control", "plait-site"]),
-    ("plait-project", &["plait-backup", "plait-control", "plait-site"]),
-    ("plait-labs", &["plait-control", "plait-lesson", "plait-library", "plait-story"]),
-    (
-        "plait-console",
-        &[
-            "plait-control",
-            "plait-labs",
-            "plait-library",
-            "plait-project",
-            "plait-site",
-            "plait-story",
-            "plait-words",
-        ],
-    ),
-    (
-        "plait-cli",
-        &[
-            "plait-backup",
-            "plait-base",
-            "plait-project",
-            "plait-console",
-            "plait-control",
-            "plait-labs",
-            "plait-library",
-            "plait-proto",
-            "plait-site",
-            "plait-story",
-            "plait-sweep",
-            "plait-trial",
-            "plait-wire",
-        ],
-    ),
-    ("plait-story", &[]),
-    ("plait-report", &["plait-story"]),
-    ("plait", &["plait-bench", "plait-chaos", "plait-cli", "plait-dump", "plait-host", "plait-upgrade"]),
-    (
-        "plait-dump",
-        &[
-            "plait-base",
-            "plait-store",
-            "plait-sql",
-            "plait-replica",
-            "plait-host",
-            "plait-proto",
-            "plait-upgrade",
-        ],
-    ),
-    (
-        "plait-upgrade",
-        &["plait-base", "plait-consensus", "plait-store", "plait-sql", "plait-replica", "plait-host"],
-    ),
-    (
-        "plait-bench",
-        &["plait-control", "plait-load", "plait-trial", "plait-cli", "plait-library", "plait-proto"],
-    ),
-    (
-        "plait-tier-b",
-        &[
-            "plait-base",
-            "plait-check",
-            "plait-load",
-            "plait-replica",
-            "plait-host",
-            "plait-proto",
-            "plait-tests",
-            "plait-wire",
-            "plait-world",
-        ],
-    ),
-    ("plait-parsers", &["plait-base", "plait-check", "plait-consensus", "plait-files", "plait-wire"]),
-    ("plait-fuzz", &["plait-parsers"]),
-    ("chaos-example", &["plait-library"]),
-    ("plait-check", &["plait-base"]),
-    ("plait-load", &["plait-base", "plait-wire"]),
-    (
-        "plait-world",
-        &[
-            "plait-base",
-            "plait-check",
-            "plait-load",
-            "plait-consensus",
-            "plait-sql",
-            "plait-store",
-            "plait-replica",
-            "plait-wire",
-        ],
-    ),
-    (
-        "plait-live",
-        &[
-            "plait-files",
-            "plait-library",
-            "plait-proto",
-            "plait-scenario",
-            "plait-base",
-            "plait-check",
-            "plait-control",
-            "plait-load",
-            "plait-trial",
-            "plait-world",
-        ],
-    ),
-    (
-        "plait-chaos",
-        &[
-            "plait-explore",
-            "plait-generate",
-            "plait-scenario",
-            "plait-trial",
-            "plait-base",
-            "plait-check",
-            "plait-cli",
-            "plait-control",
-            "plait-load",
-            "plait-live",
-            "plait-play",
-            "plait-report",
-            "plait-world",
-        ],
-    ),
-    (
-        "plait-tests",
-        &[
-            "plait-base",
-            "plait-store",
-            "plait-cache",
-            "plait-files",
-            "plait-sql",
-            "plait-dump",
-            "plait-replica",
-            "plait-host",
-            "plait-proto",
-            "plait-chaos",
-            "plait-generate",
-            "plait-report",
-            "plait-scenario",
-        ],
-    ),
+    "client/cluster/story",
+    "chaos/stage",
+    "learn/play",
 ];
 
 /// Crates that a pure crate must not use, because each has a clock, a thread, a socket, a file or a random source.
@@ -303,50 +88,18 @@ fn names(manifest: &toml::Table, table: &str) -> Vec<String> {
 }
 
 #[test]
-fn crates_see_only_what_lies_below_them() {
+fn pure_rooms_import_nothing_impure() {
     let mut found = Vec::new();
-    let mut seen = BTreeSet::new();
     for (path, manifest) in manifests() {
-        let Some(name) = manifest.get("package").and_then(|p| p.get("name")).and_then(|n| n.as_str()) else {
-            continue;
-        };
-        seen.insert(name.to_owned());
-        let may = MAY_SEE.iter().find(|(who, _)| *who == name).map_or(&[][..], |(_, may)| *may);
-        let depends =
-            names(&manifest, "dependencies").into_iter().chain(names(&manifest, "build-dependencies"));
-        let room = path.strip_suffix("/Cargo.toml");
-        // It lies below all crates that are not pure.
-        let is_allowed = |other: &str| {
-            may.contains(&other) || other == "plait-system" && !PURE.contains(&room.unwrap_or_default())
-        };
-        for other in depends.filter(|other| other.starts_with("plait-") && !is_allowed(other)) {
-            found.push(format!("{path}: {name} imports {other}"));
-        }
-        if room.is_some_and(|room| PURE.contains(&room)) {
+        if path.strip_suffix("/Cargo.toml").is_some_and(|room| PURE.contains(&room)) {
             let depends = names(&manifest, "dependencies");
-            let impure = depends.iter().filter(|other| IMPURE_CRATES.contains(&other.as_str()));
-            found.extend(impure.map(|other| format!("{path}: a pure room imports {other}")));
+            let impure = depends
+                .iter()
+                .filter(|other| IMPURE_CRATES.contains(&other.as_str()) || *other == "plait-system");
+            found.extend(impure.map(|other| format!("{path}: {other}")));
         }
     }
-    for (name, _) in MAY_SEE {
-        assert!(seen.contains(*name), "{name} is in the table of who may see whom and not in the tree");
-    }
-    none("who may import whom (ARCHITECTURE.md)", found);
-}
-
-#[test]
-fn no_crate_of_chaos_imports_one_of_client() {
-    let name = |manifest: &toml::Table| manifest["package"]["name"].as_str().expect("a name").to_owned();
-    let (all, mut found) = (manifests(), Vec::new());
-    let of_client: Vec<String> =
-        all.iter().filter(|(path, _)| path.starts_with("client/")).map(|(_, it)| name(it)).collect();
-    for (path, manifest) in all.iter().filter(|(path, _)| path.starts_with("chaos/")) {
-        let imports = [names(manifest, "dependencies"), names(manifest, "dev-dependencies")].concat();
-        found.extend(
-            imports.iter().filter(|other| of_client.contains(other)).map(|other| format!("{path}: {other}")),
-        );
-    }
-    none("`client/` imports `chaos/`, and not the other way", found);
+    none("a pure room imports no crate with a clock, a thread, a socket or a file", found);
 }
 
 #[test]
@@ -378,7 +131,7 @@ fn pure_rooms_are_pure() {
     let mut found = Vec::new();
     for source in sources().iter().filter(|s| s.is_rust() && !s.is_test()) {
         let inside = |room: &&str| source.path.strip_prefix(room).is_some_and(|rest| rest.starts_with('/'));
-        if !PURE.iter().any(inside) || source.path == "client/learn/play/build.rs" {
+        if !PURE.iter().any(inside) || source.path == "learn/play/build.rs" {
             continue;
         }
         for (number, line) in source.lines() {
@@ -522,7 +275,7 @@ fn crates_share_the_workspace_rules() {
     let mut found = Vec::new();
     for (path, manifest) in manifests() {
         let Some(package) = manifest.get("package").and_then(|p| p.as_table()) else { continue };
-        if manifest.contains_key("workspace") {
+        if manifest.contains_key("workspace") && path != "Cargo.toml" {
             continue;
         }
         if manifest.get("lints").and_then(|l| l.get("workspace")).and_then(|w| w.as_bool()) != Some(true) {

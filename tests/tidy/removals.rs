@@ -1,7 +1,7 @@
 //! Lists each file of the programs that removes a tree of directories, with the reason why that tree is Plait's own.
 //!
 //! Plait deletes only what it has made. A new place fails this test until somebody has decided that, and has tested it with a
-//! user's file in the way. Single files under names that Plait chooses go through `client/trials/trial/src/outputs.rs`.
+//! user's file in the way. Single files under names that Plait chooses go through `chaos/trial/src/outputs.rs`.
 
 use plait_tests::tree::{Source, sources};
 
@@ -13,7 +13,6 @@ const REMOVERS: &[(&str, &str)] = &[
     ("client/cluster/control/src/keys.rs", "SQL's certificate, among the cluster's keys"),
     ("client/cluster/control/src/ops/hosts.rs", "a hidden draft that has the cluster's id in its name"),
     ("client/cluster/control/src/ops/owner.rs", "the private home that `plait run` has made"),
-    ("client/cluster/real/src/check.rs", "a temporary directory with a random name"),
     ("client/cluster/real/src/galera.rs", "MariaDB's data, in the directory of a node"),
     ("client/cluster/real/src/redis.rs", "Redis's log, in the directory of a node"),
     ("client/cluster/real/src/transfer.rs", "Redis's data, in the directory of a node"),
@@ -22,10 +21,7 @@ const REMOVERS: &[(&str, &str)] = &[
         "the entries of a cluster's directory that Plait has made",
     ),
     ("client/cluster/supervisor/src/home.rs", "it defines `remove_tree`, whose callers are in this list"),
-    (
-        "client/learn/labs/src/sitting.rs",
-        "the backups of a lab's cluster, which are kept apart from the user's",
-    ),
+    ("learn/runner/src/sitting.rs", "the backups of a lab's cluster, which are kept apart from the user's"),
     (
         "client/platform/backup/src/create.rs",
         "the dump of a failed attempt, in the scratch directory of backups",
@@ -41,7 +37,7 @@ const REMOVERS: &[(&str, &str)] = &[
     ("client/platform/site/src/code.rs", "the nodes' copies of the code, in the cluster's directory"),
     ("client/platform/site/src/level.rs", "the directory in which nginx checks its configuration"),
     ("client/platform/site/src/release.rs", "the copies of old releases, in the cluster's directory"),
-    ("client/trials/trial/src/conn/mount.rs", "a workload's directory `plait-…` in the shared files"),
+    ("chaos/trial/src/conn/mount.rs", "a workload's directory `plait-…` in the shared files"),
     ("node/dump/src/sql/galera.rs", "the files of a failed attempt, in the dump that it writes"),
     ("node/dump/src/sql/history.rs", "the files of a failed attempt, in the dump that it writes"),
     ("node/dump/src/sql/moved.rs", "a second dump, which it has written for a comparison"),

@@ -16,7 +16,7 @@ const MAY_USE_LINUX: [&str; 10] = [
     "tests/tidy/",
     "tests/fuzz/",
     "tests/examples/",
-    "vendor/",
+    "proto/raft-proto",
 ];
 
 const OF_LINUX: [&str; 20] = [

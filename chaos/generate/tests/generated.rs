@@ -7,7 +7,7 @@ use plait_stage::scenario::Simulator;
 use std::sync::Arc;
 
 /// A seed and the digest of MariaDB's answers in each line.
-const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../tests/fixtures/generated.txt");
+const RECORDED: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/generated.txt");
 const RUNS: u64 = 12;
 
 fn parse(text: &str) -> Arc<Scenario> {

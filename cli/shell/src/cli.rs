@@ -399,6 +399,11 @@ fn run(cli: Cli, grammar: &clap::Command, typed: Vec<String>) -> Res<ExitCode> {
         verb::attach::permit(&ctx, name)?;
     }
 
+    let is_daemon = matches!(cli.verb, Verb::Supervise { .. } | Verb::Keep { .. } | Verb::Console(_));
+    if plait_control::checkout::is_run_by_cargo() && !is_daemon {
+        verb::chaos::tool("plait-node")?;
+    }
+
     let is_run = matches!(&cli.verb, Verb::OwnTests(verb) if verb.is_run());
     if !is_run && !matches!(cli.verb, Verb::Chaos { .. } | Verb::Test(_) | Verb::Project(_)) {
         // Only the owner may read the files, which contain passwords and data. Child processes inherit the umask.

@@ -55,6 +55,11 @@ pub fn names() -> impl Iterator<Item = &'static str> {
     GRAMMAR.get_subcommands().filter(|verb| !verb.is_hide_set()).map(clap::Command::get_name)
 }
 
+/// Each first word that a command can have.
+pub fn spellings() -> impl Iterator<Item = &'static str> {
+    GRAMMAR.get_subcommands().flat_map(|verb| verb.get_all_aliases().chain([verb.get_name()]))
+}
+
 /// The one name of a command, for any of its spellings.
 pub fn name_of(word: &str) -> Option<&'static str> {
     GRAMMAR.find_subcommand(word).map(clap::Command::get_name)

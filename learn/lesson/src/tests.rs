@@ -189,7 +189,7 @@ fn a_check_can_demand_an_order_in_time() {
 
 #[test]
 fn the_example_of_the_manual_is_a_lab() {
-    let page = include_str!("../../../../docs/learn/writing-labs.md");
+    let page = include_str!("../../../docs/learn/writing-labs.md");
     let example = page.split("```toml").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     assert_eq!(parse(example.as_bytes()).map(|lab| lab.plan.checks.len()), Ok(1));
 }

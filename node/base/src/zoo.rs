@@ -1,7 +1,7 @@
 //! Planted bugs: defects that are switched on at run time, to prove that tests and checkers find them.
 //!
 //! Each bug is written inline in the affected code: `if zoo::on(Bug::SomeName) { … }`. Without the feature
-//! `zoo` of the crate, `on` is the constant `false`. `client/programs/dist` refuses programs that have the feature,
+//! `zoo` of the crate, `on` is the constant `false`. `cli/programs/dist` refuses programs that have the feature,
 //! so no package contains a node with a planted bug.
 
 /// Defines a crate's planted bugs, and the functions that switch them on and off.

@@ -1,4 +1,4 @@
-//! Writes `proto/src/gen` from `proto/proto`, and the same for the copy of `raft-proto` in `vendor`. With `--check`,
+//! Writes `proto/src/gen` from `proto/proto`, and the same for the copy of `raft-proto` beside it. With `--check`,
 //! only reports whether the code agrees with its source.
 //!
 //! This needs no `protoc`, because protox reads the files. The generated code is committed, so that a normal build
@@ -61,7 +61,7 @@ fn run(proto: &Path, check: bool) -> Result<usize, Box<dyn std::error::Error>> {
     let ours = update(&scratch.0, &proto.join("src/gen"), check)?;
     drop(scratch);
 
-    let (scratch, vendored) = (Scratch::new()?, proto.with_file_name("vendor/raft-proto-0.7.0"));
+    let (scratch, vendored) = (Scratch::new()?, proto.join("raft-proto-0.7.0"));
     raft::generate(&vendored.join("proto"), &scratch.0)?;
     Ok(ours + update(&scratch.0, &vendored.join("src/gen"), check)?)
 }

@@ -76,7 +76,7 @@ impl Compose {
     fn start_service(&self) -> (Owned, Running) {
         let container = "echo $$ > service.pid
             export PLAIT_INIT_DIR=init
-            exec unshare --pid --kill-child --mount-proc tini -- \"$TOP/client/programs/container-start\" > service.log 2>&1";
+            exec unshare --pid --kill-child --mount-proc tini -- \"$TOP/cli/programs/container-start\" > service.log 2>&1";
         self.0.shell("rm -f service.*").ok();
         let service = begin(&mut self.on("plait", container));
 

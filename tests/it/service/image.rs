@@ -63,7 +63,7 @@ fn can_run(cluster: &Cluster) -> bool {
 
 fn in_container(cluster: &Cluster, script: &str) -> Ran {
     fs::write(cluster.home.join("script"), format!("{CONTAINER}{script}")).unwrap();
-    let (programs, image) = (programs(), root().join("client/programs"));
+    let (programs, image) = (programs(), root().join("cli/programs"));
     let namespaces = format!("timeout {} unshare --net --pid --kill-child --mount-proc", WAIT_MAX.as_secs());
     cluster.shell(&format!("{namespaces} tini -- bash script '{}' '{}'", programs.display(), image.display()))
 }

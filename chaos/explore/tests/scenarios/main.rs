@@ -26,7 +26,7 @@ struct Unobserved;
 impl Observer for Unobserved {}
 
 fn repository() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
 
 /// The name and the text of each scenario in a folder of `tests/scenarios`.

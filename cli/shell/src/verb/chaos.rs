@@ -11,8 +11,8 @@ use std::ffi::OsStr;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
-/// Finds one of the two programs. In a checkout, it is built first if it is missing or out of date.
-fn tool(name: &str) -> Res<PathBuf> {
+/// Finds another of the programs. In a checkout, it is built first if it is missing or out of date.
+pub(crate) fn tool(name: &str) -> Res<PathBuf> {
     if let Some(checkout) = Checkout::of_this_program()
         && let Some(why) = checkout.lacks(name)
     {

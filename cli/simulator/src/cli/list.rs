@@ -103,7 +103,7 @@ fn print_bugs() {
     let built = Vec::from_iter(all.iter().filter(|bug| bug.built()).map(|bug| bug.name()));
     print_names("Planted bugs, for --bug (docs/internals/zoo.md)", &built.join(", "));
 
-    // `client/programs/dist` looks for these words.
+    // `cli/programs/dist` looks for these words.
     let others = all.len() - built.len();
     if others > 0 {
         println!("{others} more planted bugs are not in this build. In a checkout, `just zoo` has them.");
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn the_manual_has_each_fault() {
-        let page = include_str!("../../../../../docs/reference/plans.md");
+        let page = include_str!("../../../../docs/reference/plans.md");
         let missing = fault_words().into_iter().filter(|word| !page.contains(&format!("`{word}`")));
         assert_eq!(Vec::from_iter(missing), [""; 0]);
     }

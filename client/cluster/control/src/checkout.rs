@@ -1,14 +1,20 @@
-//! Builds `plait-chaos` and `plait-bench` when they are first needed, if `plait` runs from cargo's target directory.
+//! Builds the other programs when they are first needed, if `plait` runs from cargo's target directory.
 //!
-//! `cargo build-cluster` leaves these two out. Beside each program, cargo writes a file `NAME.d` that lists its
-//! sources. That file tells where the checkout is, and whether a program is older than its sources.
+//! `cargo build-cluster` leaves out `plait-chaos` and `plait-bench`, and `cargo run` also `plait-node`. Beside each program, cargo
+//! writes a file `NAME.d` that lists its sources. That file tells where the checkout is, and whether a program is older than they.
 
 use crate::fail::{Fail, Res};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 /// The source of `plait` itself, from the root of the checkout.
-const MAIN: &str = "client/programs/src/plait.rs";
+const MAIN: &str = "cli/programs/src/plait.rs";
+
+/// True if `cargo run` has started this program. The tests of its package get the same variable, but also the programs' paths.
+pub fn is_run_by_cargo() -> bool {
+    let is_test = std::env::vars_os().any(|(name, _)| name.to_string_lossy().contains("_BIN_EXE_plait"));
+    std::env::var_os("CARGO_PKG_NAME").is_some_and(|name| name == "plait") && !is_test
+}
 
 /// The checkout from which the running program was built.
 pub struct Checkout {
@@ -33,7 +39,7 @@ impl Checkout {
         let program = self.programs.join(name);
         let Some(built) = changed(&program) else { return Some("is not built yet") };
         // A program of another profile may have the planted bugs, which a new build would leave out.
-        let is_stale = self.profile() == "release"
+        let is_stale = (self.profile() == "release" || is_run_by_cargo())
             && sources(&program).iter().any(|source| changed(source).is_none_or(|at| at > built));
         is_stale.then_some("is older than its sources")
     }

@@ -2,7 +2,7 @@
 //!
 //! They travel among the settings of `plait up`, as `real=sql,cache` and `real.my.cnf=FILE`.
 
-use crate::{Service, check, production, tools};
+use crate::{Service, check, tools};
 use plait_supervisor::cluster::{Cluster, Origin, REAL, Setting, plain, service_word};
 use plait_supervisor::context::Context;
 use plait_supervisor::fail::{Fail, Res};

@@ -385,8 +385,8 @@ mod tests {
     #[test]
     fn each_event_of_a_node_has_an_example() {
         let sources = [
-            include_str!("../../../node/consensus/src/event.rs"),
-            include_str!("../../../node/replica/src/event.rs"),
+            include_str!("../../../../node/consensus/src/event.rs"),
+            include_str!("../../../../node/replica/src/event.rs"),
         ];
         let name_in = |line: &'static str| line.split_once(" => \"")?.1.strip_suffix("\",");
         let names: Vec<&str> = sources.iter().flat_map(|source| source.lines()).filter_map(name_in).collect();

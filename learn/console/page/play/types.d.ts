@@ -1,4 +1,4 @@
-// The documents of `client/learn/play`. Times are nanoseconds since the beginning of the run.
+// The documents of `learn/play`. Times are nanoseconds since the beginning of the run.
 
 interface ScenarioFiles { name: string; text: string; sources?: Record<string, string>; like?: string }
 interface Setup { seed?: number; single?: boolean; lab?: string; files?: Record<string, string>; challenge?: string; plan?: string; scenario?: ScenarioFiles }
