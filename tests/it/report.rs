@@ -26,7 +26,7 @@ fn look(name: &str, page: &str, script: &str) -> Option<Value> {
     let _turn = Turn::take(Company::Shared);
 
     let scratch = tempfile::tempdir().unwrap();
-    let home = scratch.path().join("report");
+    let home = scratch.path().join(name);
     std::fs::create_dir_all(&home).expect("a temporary directory");
     let file = home.join("report.html");
     let (before, after) = page.rsplit_once(END).expect("a page has an end");

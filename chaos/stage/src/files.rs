@@ -39,7 +39,7 @@ pub fn prepare(verb: &FilesVerb) -> Res<Verb> {
         FilesVerb::Rm { path, recursive: false } => Verb::Remove(path),
         _ => {
             return Err(cannot(
-                "this command of `files`",
+                "`files` with these words",
                 "it has ls, cat, write, put, and rm without --recursive",
             ));
         }

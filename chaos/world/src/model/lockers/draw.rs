@@ -24,10 +24,10 @@ const ON_DUPLICATE: [OnDuplicate; 5] =
 const TABLE_LOCKS: [(&str, LockMode); 6] = [
     ("shop.item READ", LockMode::TableRead),
     ("shop.shelf READ", LockMode::TableRead),
-    ("shop.item WRITE", LockMode::TableWrite),
+    ("shop.item WRITE, shop.item t WRITE, shop.item s WRITE", LockMode::TableWrite),
     ("shop.shelf WRITE", LockMode::TableWrite),
-    ("shop.item WRITE, shop.item AS other READ", LockMode::TableWrite),
-    ("shop.shelf READ, shop.item WRITE", LockMode::TableWrite),
+    ("shop.item WRITE, shop.item t WRITE, shop.item AS s READ", LockMode::TableWrite),
+    ("shop.shelf READ, shop.item WRITE, shop.item t WRITE, shop.item s WRITE", LockMode::TableWrite),
 ];
 /// The number of the arms of [`Generator::action`].
 const ACTIONS: u64 = 12;
