@@ -21,6 +21,7 @@ pub use workload::{BUYERS_RATE, BUYERS_RATE_MAX, BuyersArgs, LoadArgs, LoadVerb,
 
 use crate::fail::{Fail, Res};
 use clap::{CommandFactory, FromArgMatches, Parser};
+use std::cell::RefCell;
 use std::sync::LazyLock;
 
 #[derive(Debug, Clone, Parser)]
@@ -49,6 +50,11 @@ pub enum Command {
 pub type OwnDefault = (&'static [&'static str], &'static str, &'static str);
 
 static GRAMMAR: LazyLock<clap::Command> = LazyLock::new(|| usage::without_help(Command::command()));
+
+thread_local! {
+    /// Exploring reads a few commands in each run, and a copy of the grammar for each would slow it.
+    static PARSER: RefCell<clap::Command> = RefCell::new(GRAMMAR.clone());
+}
 
 /// The names of the commands that help and messages show.
 pub fn names() -> impl Iterator<Item = &'static str> {
@@ -94,9 +100,11 @@ impl Command {
     }
 
     pub fn parse_with(words: &[String], defaults: &[OwnDefault]) -> Res<Command> {
-        let grammar = defaults.iter().copied().fold(GRAMMAR.clone(), with_default);
-        let command =
-            grammar.try_get_matches_from(words).and_then(|matches| Command::from_arg_matches(&matches));
+        let matches = match defaults {
+            [] => PARSER.with_borrow_mut(|parser| parser.try_get_matches_from_mut(words)),
+            _ => defaults.iter().copied().fold(GRAMMAR.clone(), with_default).try_get_matches_from(words),
+        };
+        let command = matches.and_then(|matches| Command::from_arg_matches(&matches));
 
         command.map_err(|error| {
             let help = words.first().and_then(|word| name_of(word)).unwrap_or("--all");
