@@ -47,14 +47,7 @@ fn unexplained_error<'a>(draft: &Draft, history: &'a [Event]) -> Option<&'a Answ
     let sessions = draft.statements.chunk_by(|a, b| a.session == b.session).count();
     let may_conflict = !draft.is_queued && errors(history).filter(|it| is_conflict(it)).count() < sessions;
 
-    // As in MariaDB, LOCK TABLES locks an alias for only one table, so the grammar's aliases can't all be locked.
-    let locks_tables = draft.statements.iter().any(|statement| statement.sql.contains("LOCK TABLES"));
-    let is_unlocked_alias = |answer: &Answer| {
-        ["t", "u"].iter().any(|alias| answer.explained().contains(&format!("Table '{alias}' was not locked")))
-    };
-
     errors(history).find(|answer| match answer {
-        _ if locks_tables && is_unlocked_alias(answer) => false,
         Answer::Refused { code, .. } if DATA_ERRORS.contains(&code.as_str()) => false,
         Answer::Refused { code, .. } if has_fault => !FAULT_ERRORS.contains(&code.as_str()),
         _ if is_conflict(answer) => !may_conflict,

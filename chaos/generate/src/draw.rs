@@ -103,12 +103,12 @@ impl Generator {
         self.add("commit", Role::Frame);
     }
 
-    fn transaction_between(&mut self, lock: &str, begin: &str, unlock: &str) {
+    fn transaction_between(&mut self, [lock, begin, work, commit, unlock]: [&str; 5]) {
         self.add(lock, Role::Guard);
         self.add(begin, Role::Frame);
-        self.add("work", Role::Work);
+        self.add(work, Role::Work);
         self.add("certain_write", Role::Frame);
-        self.add("commit", Role::Frame);
+        self.add(commit, Role::Frame);
         self.add(unlock, Role::Guard);
     }
 
@@ -121,8 +121,16 @@ impl Generator {
             // One shared lock conflicts with all the others.
             Guard::Row if name == SESSIONS[0] => self.transaction_with_row_lock("any_lock"),
             Guard::Row => self.transaction_with_row_lock("exclusive_lock"),
-            Guard::Name => self.transaction_between("named_lock", "begin", "named_unlock"),
-            Guard::Table => self.transaction_between("table_lock", "implicit_begin", "table_unlock"),
+            Guard::Name => {
+                self.transaction_between(["named_lock", "begin", "work", "commit", "named_unlock"])
+            }
+            Guard::Table => self.transaction_between([
+                "table_lock",
+                "implicit_begin",
+                "locked_work",
+                "locked_commit",
+                "table_unlock",
+            ]),
         }
         self.add("session_end", Role::Work);
     }
