@@ -111,6 +111,7 @@ fn a_script_does_what_it_says_and_no_more() {
             text.escape_ascii()
         );
     }
+    assert!(script(&cluster, &utf16[2..]).refused(1).err.contains("no byte order mark"));
     local_files_are_loaded(&cluster);
     warnings_names_and_advice_are_right(&cluster);
     let endless = with_little_memory(&cluster, "$plait sql </dev/zero").refused(1);

@@ -56,7 +56,7 @@ fn the_last_release_is_upgraded_while_it_serves() {
     cluster.start();
     cluster.whole();
     assert!(cluster.plait(&["sql", "n2", "SELECT SUM(total) FROM orders"]).ok().out.contains("106.62"));
-    assert_eq!(cluster.plait(&["cache", "GET", "orders"]).ok().out.trim().trim_matches('"'), "6");
+    assert_eq!(cluster.shell("plait cache GET orders").ok().out.trim().trim_matches('"'), "6");
     assert!(cluster.plait(&["files", "ls", "var"]).ok().out.contains("2-n"));
     cluster.down();
 }

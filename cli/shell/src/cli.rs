@@ -358,10 +358,15 @@ pub fn block_on(verb: impl Future<Output = Res<ExitCode>>) -> Res<ExitCode> {
 /// Runs `plait`. The exit codes are listed in its help.
 pub fn main() -> ExitCode {
     exit_on_panic();
-    let (words, grammar): (Vec<OsString>, _) = (std::env::args_os().collect(), help::grammar());
-    if journal::words(&words) == ["help", "--all"] {
-        crate::say::print_line(help::all().trim_end());
-        return crate::say::exit_code(ExitCode::SUCCESS);
+    let (mut words, grammar): (Vec<OsString>, _) = (std::env::args_os().collect(), help::grammar());
+    match &journal::words(&words)[..] {
+        [verb, all] if verb == "help" && all == "--all" => {
+            crate::say::print_line(help::all().trim_end());
+            return crate::say::exit_code(ExitCode::SUCCESS);
+        }
+        // The help of one command is always whole.
+        [verb, ..] if verb == "help" => words.retain(|word| word != "--all"),
+        _ => {}
     }
 
     let code = parse_line(&grammar, words).map(|(cli, words)| {
@@ -377,6 +382,9 @@ fn parse_line(grammar: &clap::Command, mut words: Vec<OsString>) -> Result<(Cli,
     if let Verb::Compare(args) = &cli.verb {
         args.take_options_from_trial(&mut words, grammar);
         cli = parse_words(grammar, &words)?;
+    }
+    if let Verb::Request(Request::Cache(args)) = &cli.verb {
+        usage::no_option_as_data(args.words(), grammar, &words).map_err(|fail| refuse(&fail))?;
     }
     Ok((cli, words))
 }

@@ -19,7 +19,7 @@ pub use request::{CacheArgs, CacheRequest, FilesArgs, FilesVerb, Request, SqlArg
 pub use simulated::{Mishap, Simulated};
 pub use workload::{BUYERS_RATE, BUYERS_RATE_MAX, BuyersArgs, LoadArgs, LoadVerb, ProbeVerb, ShopArgs};
 
-use crate::fail::{Fail, Res};
+use crate::fail::{Fail, Res, nearest};
 use clap::{CommandFactory, FromArgMatches, Parser};
 use std::cell::RefCell;
 use std::sync::LazyLock;
@@ -107,9 +107,13 @@ impl Command {
         let command = matches.and_then(|matches| Command::from_arg_matches(&matches));
 
         command.map_err(|error| {
-            let help = words.first().and_then(|word| name_of(word)).unwrap_or("--all");
-            let fail = usage::describe(&error);
-            if fail.next.is_empty() { fail.next(format!("plait help {help}")) } else { fail }
+            let (fail, first) = (usage::describe(&error), words.first().map_or("", String::as_str));
+            match (name_of(first), nearest(first, names())) {
+                _ if !fail.next.is_empty() => fail,
+                (Some(name), _) => fail.next(format!("plait help {name}")),
+                (None, Some(near)) => fail.next(format!("did you mean {near}?")),
+                (None, None) => fail.next("plait help --all"),
+            }
         })
     }
 }

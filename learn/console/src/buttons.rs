@@ -1,7 +1,7 @@
 //! The buttons of the page. The name of each is a command, and the page shows how to type that in a shell.
 
 use plait_control::context::Context;
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::Res;
 use plait_control::ops::execute::{actions_of, execute};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, Ask, Work};
@@ -27,9 +27,7 @@ impl Button {
         let refusal =
             |why: &str| command::cannot("the console", name, why).next(format!("use a shell: plait {name}"));
         if words.first().and_then(|word| command::name_of(word)).is_none() {
-            return Err(
-                Fail::usage(format!("there is no button '{name}'"), "the page may be old").next("reload it")
-            );
+            return Err(refusal("it has no such button"));
         }
 
         match Command::parse_with(&words, &DEFAULTS)? {

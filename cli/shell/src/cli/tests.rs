@@ -82,11 +82,24 @@ fn a_slip_gets_a_suggestion_and_the_usage_code() {
         ("kill leadr", "did you mean leader?"),
         ("kill node2", "did you mean n2?"),
         ("kill n4", "name one of"),
+        ("wait eqal", "did you mean equal?"),
         ("n2 sql", "a node comes right after"),
         ("files cat n2 var/a", "a node comes right after"),
     ] {
         assert!(failed(line).next.concat().contains(advice), "{line}: {}", failed(line));
     }
+}
+
+#[test]
+fn no_global_option_is_taken_for_data_of_the_cache() {
+    let grammar = help::grammar();
+    for option in grammar.get_arguments().filter_map(clap::Arg::get_long) {
+        for line in [format!("cache DEL a --{option} b"), format!("redis-cli n2 --{option}=b GET a")] {
+            assert!(parse_line(&grammar, words(&line)).is_err(), "{line}");
+        }
+        assert!(parse_line(&grammar, words(&format!("cache -- SET a --{option}"))).is_ok(), "{option}");
+    }
+    assert!(parse_line(&grammar, words("cache --name shop SET a --b")).is_ok());
 }
 
 #[test]

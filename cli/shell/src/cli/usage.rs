@@ -3,7 +3,7 @@
 use super::hints;
 use clap::Command;
 use clap::error::{ContextKind, ErrorKind};
-use plait_control::fail::{Fail, nearest};
+use plait_control::fail::{Fail, Res, nearest};
 use plait_control::slot::Slot;
 use plait_words::command::usage::{context, describe};
 use std::ffi::OsString;
@@ -80,9 +80,39 @@ fn unknown_subcommand(error: &clap::Error, command: &Command) -> Option<String> 
     }
 }
 
+/// Refuses an option of `plait` in `data`, the last of `words`, unless `--` comes before them all.
+/// Otherwise `plait cache DEL a --name other` would delete three keys of the default cluster.
+pub(super) fn no_option_as_data(data: &[String], grammar: &Command, words: &[OsString]) -> Res<()> {
+    let is_option = |word: &&String| {
+        let long = word.strip_prefix("--").and_then(|rest| rest.split('=').next());
+        long.is_some() && grammar.get_arguments().any(|option| option.get_long() == long)
+    };
+    let is_escaped = words[..words.len() - data.len()].iter().any(|word| word == "--");
+
+    match data.iter().find(is_option) {
+        Some(option) if !is_escaped => Err(Fail::usage(
+            format!("`{option}` stands in the cache's command"),
+            "it would be taken for data",
+        )
+        .next("if it is an option of plait, put it before `cache`")
+        .next("if it is data, write: plait cache -- COMMAND")),
+        _ => Ok(()),
+    }
+}
+
+/// The error of the operand before a subcommand, as in `files cta a`. The parser reports the word behind it first.
+fn earlier_error(grammar: &Command, words: &[OsString]) -> Option<clap::Error> {
+    let (command, _, at) = innermost(grammar, words);
+    let first = *operands(words, at, &[grammar, command]).first().filter(|_| command.has_subcommands())?;
+    let error = grammar.clone().try_get_matches_from(&words[..=first]).err()?;
+    (error.kind() == ErrorKind::ValueValidation).then_some(error)
+}
+
 /// Turns an error of the parser into a failure that says what happened, why, and what to do next.
 pub(super) fn explain(error: &clap::Error, grammar: &Command, words: &[OsString]) -> Fail {
-    let (command, path) = innermost(grammar, words);
+    let (command, path, _) = innermost(grammar, words);
+    let earlier = earlier_error(grammar, words);
+    let error = earlier.as_ref().unwrap_or(error);
     let (mut fail, unknown) = (describe(error), unknown_subcommand(error, command));
     if let Some(word) = &unknown {
         fail =
@@ -141,8 +171,8 @@ fn hints_for(words: &[OsString], commands: &[&Command]) -> Vec<String> {
     hints::for_line(&typed)
 }
 
-/// The last command that the line names correctly, and the words that lead to it.
-fn innermost<'a>(grammar: &'a Command, words: &[OsString]) -> (&'a Command, String) {
+/// The last command that the line names correctly, the words that lead to it, and its position.
+fn innermost<'a>(grammar: &'a Command, words: &[OsString]) -> (&'a Command, String, usize) {
     let (mut path, mut command, mut from) = (vec![grammar], grammar, 0);
     while let Some(at) = operands(words, from, &path).first()
         && let Some(next) = command.find_subcommand(&words[*at]).filter(|next| !next.is_hide_set())
@@ -150,7 +180,7 @@ fn innermost<'a>(grammar: &'a Command, words: &[OsString]) -> (&'a Command, Stri
         path.push(next);
         (command, from) = (next, *at);
     }
-    (command, path.iter().map(|command| command.get_name()).collect::<Vec<_>>().join(" "))
+    (command, path.iter().map(|command| command.get_name()).collect::<Vec<_>>().join(" "), from)
 }
 
 /// The subcommand whose name or alias begins with `word`, or else is most similar to it.

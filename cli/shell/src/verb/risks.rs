@@ -93,7 +93,7 @@ fn read(path: &Path) -> Res<Dump> {
     };
     let mut statements = Vec::new();
     let damaged = |_| unclear("it is cut off or damaged, or its disk has failed".into());
-    let mut lines = Lines::new(open(path)?).map_err(damaged)?;
+    let mut lines = Lines::new(open(path)?).map_err(|fail| unclear(fail.why))?;
     while let Some(line) = lines.next().map_err(damaged)? {
         let is_warning = !splitter.is_inside() && WARNINGS.iter().any(|warning| line.starts_with(warning));
         if !splitter.is_inside() {

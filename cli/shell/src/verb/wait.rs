@@ -3,7 +3,7 @@
 use crate::cli::Ctx;
 use crate::say;
 use clap::ValueEnum;
-use plait_control::fail::{Fail, Res};
+use plait_control::fail::{Fail, Res, nearest};
 use plait_control::ops::wait::{self, What};
 use plait_control::slot::Slot;
 use plait_control::supervise::talk::{self, NodeState};
@@ -12,9 +12,9 @@ use serde_json::json;
 
 #[derive(Debug, clap::Args)]
 pub struct WaitArgs {
-    /// The state, which may also stand without --for
-    #[arg(long = "for", value_enum, default_value = "ready")]
-    what: What,
+    /// The state, which may also stand without --for [default: ready]
+    #[arg(long = "for", value_enum)]
+    what: Option<What>,
     /// One node only
     #[arg(value_name = "NODE", value_parser = operand, num_args = 0..=2)]
     operands: Vec<Operand>,
@@ -27,17 +27,26 @@ enum Operand {
 }
 
 fn operand(word: &str) -> Res<Operand> {
-    What::from_str(word, false).map(Operand::State).or_else(|_| word.parse().map(Operand::Node))
+    What::from_str(word, false).map(Operand::State).or_else(|_| {
+        word.parse().map(Operand::Node).map_err(|fail| {
+            let states = What::value_variants().iter().map(|state| state.word());
+            nearest(word, states).map_or(fail, |near| {
+                Fail::usage(format!("there is no state '{word}'"), "a state or a node must stand here")
+                    .next(format!("did you mean {near}?"))
+            })
+        })
+    })
 }
 
 pub async fn run(ctx: &Ctx, args: &WaitArgs) -> Res<()> {
-    let (what, node) = match &args.operands[..] {
-        [] => (args.what, None),
-        [Operand::Node(node)] => (args.what, Some(node)),
-        [Operand::State(what)] => (*what, None),
-        [Operand::State(what), Operand::Node(node)] => (*what, Some(node)),
+    let (what, node) = match (&args.operands[..], args.what) {
+        ([], what) => (what.unwrap_or(What::Ready), None),
+        ([Operand::Node(node)], what) => (what.unwrap_or(What::Ready), Some(node)),
+        ([Operand::State(what)], None) => (*what, None),
+        ([Operand::State(what), Operand::Node(node)], None) => (*what, Some(node)),
         _ => {
-            let fail = Fail::usage("`plait wait` has too many words", "it takes a state, and then one node");
+            let fail =
+                Fail::usage("`plait wait` has too many words", "it takes one state, and then one node");
             return Err(fail.next("for example: plait wait ready n2"));
         }
     };

@@ -22,7 +22,8 @@ impl<T: FromStr<Err = Fail>> Named<T> {
 
     /// Asks for the leader only if the operand names a role.
     pub fn resolve(&self, leader: FindLeader) -> Res<T> {
-        without_roles(&self.text, leader)?.parse()
+        let nodes = without_roles(&self.text, leader)?;
+        nodes.parse().map_err(|fail: Fail| Fail { what: fail.what.replace(&nodes, &self.text), ..fail })
     }
 }
 

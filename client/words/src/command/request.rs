@@ -54,7 +54,7 @@ impl Request {
         Ok(match self {
             Request::Sql(args) => args.meaning(is_file)?.0,
             Request::Cache(args) => args.request()?.node,
-            Request::Files(args) => args.node().cloned(),
+            Request::Files(args) => args.node()?,
             _ => None,
         })
     }
@@ -114,6 +114,11 @@ fn is_meant_as_node(word: &str) -> bool {
     let is_numbered = word.starts_with(['n', 'N']) && word.ends_with(|c: char| c.is_ascii_digit());
     is_numbered && word.chars().all(|c| c.is_alphanumeric() || c == ',')
         || ["all", "followers", "replicas"].contains(&word)
+}
+
+fn two_nodes(first: &Named<Slot>, second: &str) -> Fail {
+    Fail::usage(format!("both {} and {second} are named", first.text()), "this command asks one node")
+        .next("leave one of them out")
 }
 
 impl SqlArgs {
@@ -189,6 +194,10 @@ fn database(number: &str) -> Res<u8> {
 }
 
 impl CacheArgs {
+    pub fn words(&self) -> &[String] {
+        &self.words
+    }
+
     pub fn resets_login(&self) -> bool {
         self.words == ["--reset-login"]
     }
@@ -207,9 +216,10 @@ impl CacheArgs {
                         (value, rest) = (next, after);
                     }
                     let value = value.trim_start_matches('=');
-                    match name {
-                        "--db" | "-n" => request.database = Some(database(value)?),
-                        _ => (request.node, request.via) = (Some(value.parse()?), name == "--via"),
+                    match (name, &request.node) {
+                        ("--db" | "-n", _) => request.database = Some(database(value)?),
+                        (_, Some(first)) => return Err(two_nodes(first, value)),
+                        (_, None) => (request.node, request.via) = (Some(value.parse()?), name == "--via"),
                     }
                 }
                 None if request.node.is_some() => break,
@@ -228,7 +238,7 @@ impl CacheArgs {
 #[derive(Debug, Clone, Args)]
 pub struct FilesArgs {
     /// The same as --node
-    #[arg(value_name = "NODE", conflicts_with = "node")]
+    #[arg(value_name = "NODE")]
     bare: Option<Named<Slot>>,
     /// Ask this node, `leader` or `follower` [default: the first one that serves]
     #[arg(long, global = true)]
@@ -238,8 +248,11 @@ pub struct FilesArgs {
 }
 
 impl FilesArgs {
-    pub(super) fn node(&self) -> Option<&Named<Slot>> {
-        self.node.as_ref().or(self.bare.as_ref())
+    pub(super) fn node(&self) -> Res<Option<Named<Slot>>> {
+        match (&self.bare, &self.node) {
+            (Some(first), Some(second)) => Err(two_nodes(first, second.text())),
+            (bare, node) => Ok(bare.clone().or(node.clone())),
+        }
     }
 }
 

@@ -71,6 +71,7 @@ fn each_fault_takes_a_node() {
 fn a_wrong_command_is_refused_with_its_reason() {
     for (text, reason) in [
         ("kill", "<NODE>"),
+        ("kil n1", "did you mean kill?"),
         ("kill n4", "there is no node 'n4'"),
         ("kill leadr", "did you mean leader?"),
         ("cut n1-n1", "no link to itself"),
@@ -100,7 +101,7 @@ fn request(text: &str) -> Res<(Option<Slot>, String)> {
             let CacheRequest { node, via, database, command } = args.request()?;
             (node, format!("{via} {database:?} {}", command.join(" ")))
         }
-        Command::Request(Request::Files(args)) => (args.node().cloned(), format!("{:?}", args.verb)),
+        Command::Request(Request::Files(args)) => (args.node()?, format!("{:?}", args.verb)),
         other => panic!("{other:?}"),
     };
     Ok((node.map(|named| named.resolve(&|_| Ok(Slot::ALL[1]))).transpose()?, asked))
@@ -121,13 +122,28 @@ fn each_service_takes_each_way_to_name_a_node() {
             }
             for nodes in ["all", "followers", "n1,n2"] {
                 let text = format!("{verb} {form}{nodes} {rest}");
-                assert!(request(&text).expect_err(&text).why.contains("asks one node"), "{text}");
+                let fail = request(&text).expect_err(&text);
+                assert!(fail.what.contains(nodes) && fail.why.contains("asks one node"), "{text}: {fail}");
             }
             assert_eq!(
                 request(&format!("{verb} {form}n7 {rest}")).unwrap_err().what,
                 "there is no node 'n7'"
             );
         }
+    }
+}
+
+#[test]
+fn no_request_takes_two_nodes() {
+    for text in [
+        "sql n3 --node n2 'DO 1'",
+        "sql --node n2 --node n3",
+        "cache n3 --node n2 GET a",
+        "cache --via n3 --node=n2 GET a",
+        "files n3 --node n2 ls",
+        "files n3 ls --node n2",
+    ] {
+        assert_eq!(request(text).expect_err(text).code, crate::fail::Code::Usage);
     }
 }
 

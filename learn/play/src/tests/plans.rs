@@ -34,7 +34,7 @@ fn an_action_that_is_not_carried_out_is_an_error_with_its_line() {
         (&status, soon, command("kil leader"), "it has no `kil`"),
         (&status, soon, command("kill n4"), "n4"),
         (&status, soon, command("cut 'n1"), "a quote is not closed"),
-        (&status, soon, command(""), "it lacks its name"),
+        (&status, soon, command(""), "it is empty"),
         (&status, soon, command("heal f9"), "there is no fault f9"),
         (&status, soon, command("message drop vote"), "no such message"),
         (&status, soon, json!({ "do": "comand" }), "unknown variant"),

@@ -18,7 +18,13 @@ fn unreadable(error: io::Error) -> Fail {
 
 impl<R: BufRead> Lines<R> {
     pub fn new(mut input: R) -> Res<Lines<R>> {
-        let marked = Encoding::for_bom(input.fill_buf().map_err(unreadable)?);
+        let start = input.fill_buf().map_err(unreadable)?;
+        if matches!(start, [0, 1..=255, ..] | [1..=255, 0, ..]) {
+            let why = "it is not UTF-8, and has no byte order mark";
+            return Err(Fail::new(Code::Invalid, "the script is not run", why).next("save the file as UTF-8"));
+        }
+
+        let marked = Encoding::for_bom(start);
         let is_decoded = marked.is_some_and(|(encoding, _)| encoding != UTF_8);
         let input = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input);
         Ok(Lines { input: BufReader::new(input), is_decoded, line: Vec::new() })

@@ -60,8 +60,7 @@ fn a_file_reads_the_same_however_it_was_saved() {
 
 #[test]
 fn loose_yaml_is_read() {
-    let texts: [(&[u8], &str); 4] = [
-        (b"# \x93shop\x94\nvariables: { env: { V: a } }", "a"),
+    let texts: [(&[u8], &str); 3] = [
         (b"variables: { env: { V: '\x1b[1m' } }", "\x1b[1m"),
         (b"variables: { env: { V: >=8.1 } }", ">=8.1"),
         (b"list:\n- 'a\nb'\nvariables: { env: { V: a } }", "a"),
@@ -70,6 +69,12 @@ fn loose_yaml_is_read() {
         let files = project(&[(APP, &[BEGIN.as_bytes(), text].concat())]).expect("it is sound");
         assert_eq!(files.variables["V"], value);
     }
+}
+
+#[test]
+fn a_file_in_another_encoding_is_refused_with_its_line() {
+    let fail = project(&[(APP, &[BEGIN.as_bytes(), b"# \x93shop\x94"].concat())]).map(drop).unwrap_err();
+    assert!(fail.what.contains(".magento.app.yaml:3") && fail.why.contains("not UTF-8"), "{fail}");
 }
 
 #[test]
