@@ -43,6 +43,7 @@ fn each_typed_fault_is_made_and_one_call_undoes_them() {
         Failure::LockTimeout,
         Failure::Kill,
         Failure::KillBeforeReply,
+        Failure::Hold,
     ];
 
     let standing = [
@@ -80,6 +81,27 @@ fn each_typed_fault_is_made_and_one_call_undoes_them() {
     cluster.heal().unwrap();
     cluster.inject(Fault::Pause(Node::Leader)).unwrap();
     cluster.wait_available().unwrap();
+}
+
+#[test]
+fn a_test_lists_a_request_and_holds_it() {
+    let cluster = library::TestCluster::start().unwrap();
+    let cache =
+        |words: &[&str]| run(cluster.plait().arg("cache").args(words), Duration::from_secs(60)).ok().out;
+
+    let listed = cluster.requests(|| drop(cache(&["INCR", "visits"]))).unwrap();
+    assert_eq!(listed, ["--nth 1 --cache   INCR visits"]);
+
+    cluster.inject(Fault::AimAtCache(Failure::Hold, "INCR")).unwrap();
+    std::thread::scope(|scope| {
+        let held = scope.spawn(|| cache(&["INCR", "visits"]));
+        cluster.wait_fired().unwrap();
+        assert!(cache(&["INCR", "visits"]).contains('2'));
+
+        cluster.release().unwrap();
+        assert!(held.join().unwrap().contains('3'));
+    });
+    assert!(cluster.release().unwrap_err().to_string().contains("there is no hold"));
 }
 
 #[test]

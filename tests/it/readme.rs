@@ -241,6 +241,11 @@ fn a_scenario_is_explored() {
 }
 
 #[test]
+fn the_race_of_two_operations() {
+    follow("readme-rival", "docs/guides/sweep.md", "Races between two operations");
+}
+
+#[test]
 fn the_path_of_a_sweep() {
     if plait_tests::need::program("mariadb") {
         follow("readme-7", "docs/guides/sweep.md", "From a finding to its repair");

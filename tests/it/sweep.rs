@@ -2,6 +2,7 @@
 
 mod aftermath;
 mod aim;
+mod consumers;
 mod drivers;
 mod frameworks;
 mod limits;
@@ -9,6 +10,7 @@ mod long;
 mod owner;
 mod programs;
 mod real_faults;
+mod rivals;
 mod situations;
 mod statements;
 mod states;

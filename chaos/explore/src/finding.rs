@@ -1,8 +1,9 @@
 //! A wrong run, and the scenario that repeats it.
 
 use crate::sessions::Sessions;
-use crate::table::{Table, wrapped};
+use crate::table::Table;
 use plait_scenario::{Answer, Event, Expected, Like, Scenario, Step, variables_text};
+use plait_words::columns::wrapped;
 use plait_words::text::quoted;
 use std::collections::BTreeSet;
 

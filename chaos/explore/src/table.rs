@@ -2,17 +2,7 @@
 
 use crate::difference::answer_text;
 use plait_scenario::{Answer, Command, Event, Moment};
-use plait_words::text::wrap;
-
-const TABLE_CHARS: usize = 102;
-const NUMBER_CHARS: usize = 6;
-const GAP_CHARS: usize = 3;
-const INDENT_CHARS: usize = 2;
-
-pub(crate) fn wrapped(text: &str, width: usize) -> Vec<String> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    wrap(&words.join(" "), width).lines().map(str::to_owned).collect()
-}
+use plait_words::columns::{Columns, RULE_CHARS};
 
 fn fault_text(command: &Command) -> String {
     let when = match command.moment {
@@ -33,10 +23,6 @@ pub(crate) struct Table<'a> {
 }
 
 impl Table<'_> {
-    fn column_chars(&self) -> usize {
-        (TABLE_CHARS - NUMBER_CHARS) / self.names.len()
-    }
-
     fn heading(&self, name: &str) -> String {
         let node = self.history.iter().find_map(|event| match event {
             Event::Step { step, node, .. } if step.session == name && self.has_nodes => Some(*node),
@@ -49,17 +35,9 @@ impl Table<'_> {
         }
     }
 
-    /// The lines of one cell. Only the first has the number.
     fn cell(&self, number: Option<usize>, session: &str, text: &str) -> Vec<String> {
-        let width = self.column_chars();
-        let left = self.names.iter().position(|name| *name == session).unwrap_or_default() * width;
-
-        let line = |(at, words): (usize, String)| {
-            let number = number.filter(|_| at == 0).map(|it| it.to_string()).unwrap_or_default();
-            let indent = left + INDENT_CHARS * at.min(1);
-            format!("{number:>0$}  {1:indent$}{words}", NUMBER_CHARS - 2, "")
-        };
-        wrapped(text, width - GAP_CHARS - INDENT_CHARS).into_iter().enumerate().map(line).collect()
+        let column = self.names.iter().position(|name| *name == session).unwrap_or_default();
+        Columns(self.names.len()).cell(number, column, text)
     }
 
     fn rows_of(&self, event: &Event) -> Vec<String> {
@@ -78,18 +56,14 @@ impl Table<'_> {
                 rows
             }
             Event::LateAnswer { step, .. } => reply(&step.session),
-            Event::Command(command) => vec![format!("{:*^1$}", fault_text(command), TABLE_CHARS - GAP_CHARS)],
+            Event::Command(command) => vec![format!("{:*^1$}", fault_text(command), RULE_CHARS)],
             Event::Check { .. } | Event::NoLateAnswer { .. } => Vec::new(),
         }
     }
 
     pub fn text(&self) -> String {
-        let width = self.column_chars();
-        let headings: String =
-            self.names.iter().map(|name| format!("{:width$}", self.heading(name))).collect();
-        let rules = vec!["-".repeat(width - GAP_CHARS); self.names.len()].join(&" ".repeat(GAP_CHARS));
-
-        let mut lines = vec![format!("line  {}", headings.trim_end()), format!("----  {rules}")];
+        let mut lines =
+            Columns(self.names.len()).head("line", self.names.iter().map(|name| self.heading(name)));
         lines.extend(self.history.iter().flat_map(|event| self.rows_of(event)));
         lines.join("\n")
     }

@@ -93,6 +93,15 @@ fn diagram(sequence: &[Value]) -> String {
     )
 }
 
+/// The requests of a finding or a group: the two columns of a race, or else a sequence diagram.
+fn requests(of: &Value) -> String {
+    match (text(&of["table"]), list(&of["sequence"])) {
+        (table, []) if table.is_empty() => table,
+        (table, []) => format!("<pre class=\"wide\">{table}</pre>"),
+        (_, sequence) => diagram(sequence),
+    }
+}
+
 /// It is left out if it has no text.
 fn paragraph(title: &str, text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("<p><b>{title}.</b> {text}</p>\n") }
@@ -125,12 +134,7 @@ fn differences(groups: &[Value]) -> String {
             cause => format!("The cause: {cause}. "),
         };
 
-        let sequence = list(&group["sequence"]);
-        let diagram = if group["state"] == "to-review" && !sequence.is_empty() {
-            diagram(sequence)
-        } else {
-            String::new()
-        };
+        let diagram = if group["state"] == "to-review" { requests(group) } else { String::new() };
         paragraph(
             &capital(&group["state"]).replace('-', " "),
             &format!("{}. {cause}{}{example}", prose(&group["effect"]), prose(&group["advice"])),
@@ -145,19 +149,22 @@ fn differences(groups: &[Value]) -> String {
 }
 
 fn finding((at, finding): (usize, &Value)) -> String {
-    let (diagram, repeat) = (diagram(list(&finding["sequence"])), text(&finding["repeat"]));
+    let (diagram, repeat) = (requests(finding), text(&finding["repeat"]));
     let [failure, outcome, reaction] = ["failure", "outcome", "reaction"].map(|name| prose(&finding[name]));
     let accept = text(&finding["accept"]);
     let effect = paragraph("The effect", &measures(&finding["effect"]));
     let remedy = paragraph("The usual remedy", &text(&finding["remedy"]));
+    let rows: String = list(&finding["rows"]).iter().map(|run| format!("<li>{}</li>", prose(run))).collect();
+    let rows =
+        if rows.is_empty() { rows } else { format!("<p><b>The rows that differ.</b></p><ul>{rows}</ul>") };
     let (number, cases) = (at + 1, list(&finding["cases"]).len());
     let others =
         if cases > 1 { format!(" {cases} cases end in this way; this is the first.") } else { String::new() };
+    let application = paragraph("The application", &(reaction + &others));
     format!(
         "<section id=\"finding-{number}\"><h2>Finding {number}</h2>
 <p><b>The harm.</b> If {failure}, {outcome}.</p>
-{effect}<p><b>The application.</b> {reaction}{others}</p>
-{diagram}
+{effect}{application}{diagram}{rows}
 {remedy}<p>This repeats the case:</p><code class=\"repeat\">{repeat}</code>
 <p>To live with it, add this line to the accepted file:</p><code class=\"repeat\">{accept}</code></section>\n"
     )
@@ -191,6 +198,9 @@ fn grid(sweep: &Value) -> String {
         case["request"].as_u64().into_iter().for_each(|request| rows.entry(request).or_default().push(case));
     }
     rows.retain(|_, cases| cases.iter().any(|case| case["fate"] != "left-out"));
+    if rows.is_empty() {
+        return String::new();
+    }
 
     let (mut failures, findings) = (list(&sweep["failures"]).to_vec(), list(&sweep["findings"]));
     failures.retain(|failure| rows.values().flatten().any(|case| case["failure"] == *failure));
@@ -216,8 +226,40 @@ fn grid(sweep: &Value) -> String {
     let head: String =
         failures.iter().map(|it| format!("<th scope=\"col\">{}</th>", text(it).replace('-', " "))).collect();
     format!(
-        "<div class=\"wide\"><table class=\"sweep\"><thead><tr><th scope=\"col\">request</th>{head}</tr></thead><tbody>\n{}</tbody></table></div>",
+        "<section><h2>Each request, and each failure</h2>
+<p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a fault that a sweep does not make at this request.</p>
+<div class=\"wide\"><table class=\"sweep\"><thead><tr><th scope=\"col\">request</th>{head}</tr></thead><tbody>\n{}</tbody></table></div></section>",
         rows.iter().map(row).collect::<String>()
+    )
+}
+
+/// It has a row for each race of two operations that was not left out, and a line for each error that only races cause.
+fn races(sweep: &Value) -> String {
+    let findings = list(&sweep["findings"]);
+    let tried =
+        list(&sweep["cases"]).iter().filter(|case| case["race"].is_string() && case["fate"] != "left-out");
+    let rows: String = tried
+        .map(|case| {
+            format!(
+                "<tr><th scope=\"row\">{}</th>{}</tr>\n",
+                capital(&case["race"]),
+                cell(Some(case), findings)
+            )
+        })
+        .collect();
+    if rows.is_empty() {
+        return rows;
+    }
+
+    let error = |it: &Value| {
+        paragraph(
+            &format!("Error: {}", text(&it["error"])),
+            &format!("Races: {}. {}.", it["races"], capital(&it["example"])),
+        )
+    };
+    let errors: String = list(&sweep["errors"]).iter().map(error).collect();
+    format!(
+        "<section><h2>Each race</h2>{errors}<div class=\"wide\"><table class=\"sweep\"><tbody>\n{rows}</tbody></table></div></section>\n"
     )
 }
 
@@ -227,7 +269,7 @@ pub(crate) fn page(sweep: &Value) -> String {
         ["tried", "harmful", "left_out", "not_reached", "not_tried"].map(count);
     let [verdict, sentence, covers] =
         ["verdict", "sentence", "services_title"].map(|name| prose(&sweep[name]));
-    let (word, grid) = (capital(&sweep["verdict"]), grid(sweep));
+    let (word, grid) = (capital(&sweep["verdict"]), races(sweep) + &grid(sweep));
     let sentence = if harmful > 0 { format!("harm in {harmful} of {tried} cases") } else { sentence };
 
     let findings: String = list(&sweep["findings"]).iter().enumerate().map(finding).collect();
@@ -250,9 +292,7 @@ pub(crate) fn page(sweep: &Value) -> String {
 <p class=\"kicker\">A sweep on {covers}</p>
 <h1><span class=\"verdict-{verdict}\">{word}:</span> {sentence}.</h1>
 <p>Cases: {tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried.</p>
-{harmless}{outside}{usual}{varying}{findings}{differences}{doubts}<section><h2>Each request, and each failure</h2>
-<p class=\"note\">✔ the data is sound. – the case is left out. An empty cell is a fault that a sweep does not make at this request.</p>
-{grid}</section>
+{harmless}{outside}{usual}{varying}{findings}{differences}{doubts}{grid}
 {unconfirmed}{late}</body></html>\n"
     )
 }

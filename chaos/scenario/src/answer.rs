@@ -93,11 +93,8 @@ impl Answer {
         Some(detail.unwrap_or(message))
     }
 
-    /// True for a cycle of waits. A conflict between Plait's nodes has the same number, but another text. Galera has one text for both.
     pub fn is_deadlock(&self) -> bool {
-        let is_cycle =
-            |cause: &str| cause.contains(" waits ") || cause.ends_with("try restarting transaction");
-        matches!(self, Answer::Refused { code, .. } if code == "1213") && self.cause().is_some_and(is_cycle)
+        matches!(self, Answer::Refused { code, message } if code == "1213" && plait_words::forbidden::is_deadlock(message))
     }
 
     /// Joins a success with the next result of the same step.

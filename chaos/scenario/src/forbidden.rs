@@ -2,7 +2,7 @@
 
 use crate::{Answer, Event, Mismatch, Scenario, Service, Step};
 use plait_words::fail::{Fail, Res};
-use std::fmt;
+use plait_words::forbidden::{Forbidden, no_such_error};
 
 /// The first words of the cache's errors.
 const OF_CACHE: [&str; 11] = [
@@ -19,77 +19,25 @@ const OF_CACHE: [&str; 11] = [
     "WRONGTYPE",
 ];
 
-fn no_such_error(word: &str) -> Fail {
-    Fail::usage(format!("'{word}' can't be forbidden"), "it is not the name of an error")
-        .next("use deadlock, error, a number such as 1062, or a word of the cache such as WATCH")
-}
+/// Reads the text of a check. `None` if it does not begin with the word `no`.
+pub(crate) fn of_check(text: &str) -> Option<Res<Forbidden>> {
+    let words = text.split_whitespace().take_while(|word| !word.starts_with('#') && !word.starts_with("--"));
+    let words: Vec<&str> = words.map(|word| word.trim_end_matches(';')).collect();
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Forbidden {
-    Deadlock,
-    /// With its number, or the first word of an error of the cache. `None` is any error.
-    Error(Option<String>),
-}
-
-impl Forbidden {
-    /// Reads one item of `--forbid`: `deadlock`, `error`, or an error's number or name.
-    pub fn parse(word: &str) -> Res<Forbidden> {
-        let is_number = word.len() == 4 && word.bytes().all(|byte| byte.is_ascii_digit());
-        let is_name = word.len() >= 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
-
-        match word.to_ascii_lowercase().trim_end_matches('s') {
-            "deadlock" => Ok(Forbidden::Deadlock),
-            "error" => Ok(Forbidden::Error(None)),
-            _ if is_number || is_name => Ok(Forbidden::Error(Some(word.to_owned()))),
-            _ => Err(no_such_error(word)),
-        }
-    }
-
-    /// Reads the text of a check. `None` if it does not begin with the word `no`.
-    pub(crate) fn of_check(text: &str) -> Option<Res<Forbidden>> {
-        let words =
-            text.split_whitespace().take_while(|word| !word.starts_with('#') && !word.starts_with("--"));
-        let words: Vec<&str> = words.map(|word| word.trim_end_matches(';')).collect();
-
-        match words[..] {
-            [first, ..] if !first.eq_ignore_ascii_case("no") => None,
-            [] => None,
-            [_, word] => Some(Forbidden::parse(word)),
-            [_, error, code] if error.eq_ignore_ascii_case("error") => Some(Forbidden::parse(code)),
-            _ => Some(Err(Fail::usage("this check can't be read", "it takes one kind of error")
-                .next("write `check> no deadlock`, `check> no error` or `check> no error 1062`"))),
-        }
-    }
-
-    fn matches(&self, answer: &Answer) -> bool {
-        match (self, answer) {
-            (Forbidden::Deadlock, _) => answer.is_deadlock(),
-            (Forbidden::Error(wanted), Answer::Refused { code, .. }) => {
-                wanted.as_ref().is_none_or(|it| it == code)
-            }
-            _ => false,
-        }
-    }
-}
-
-impl fmt::Display for Forbidden {
-    /// Writes the text of its check.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Forbidden::Deadlock => f.write_str("no deadlock"),
-            Forbidden::Error(None) => f.write_str("no error"),
-            Forbidden::Error(Some(code)) => write!(f, "no error {code}"),
-        }
+    match words[..] {
+        [first, ..] if !first.eq_ignore_ascii_case("no") => None,
+        [] => None,
+        [_, word] => Some(Forbidden::parse(word)),
+        [_, error, code] if error.eq_ignore_ascii_case("error") => Some(Forbidden::parse(code)),
+        _ => Some(Err(Fail::usage("this check can't be read", "it takes one kind of error")
+            .next("write `check> no deadlock`, `check> no error` or `check> no error 1062`"))),
     }
 }
 
 impl Scenario {
     /// True if a rule forbids deadlocks, alone or among other errors.
     pub fn forbids_deadlocks(&self) -> bool {
-        self.forbidden.iter().any(|rule| match rule {
-            Forbidden::Deadlock => true,
-            Forbidden::Error(code) => code.as_ref().is_none_or(|code| code == "1213"),
-        })
+        self.forbidden.iter().any(|rule| rule.matches("1213", true))
     }
 
     /// Refuses a forbidden word that no step can get, because it is probably misspelt. A script's own word stands in its text.
@@ -118,7 +66,8 @@ impl Scenario {
         history: &'a [Event],
     ) -> Option<(&'a Step, &'a Answer, &'a Forbidden)> {
         history.iter().filter_map(Event::answered).find_map(|(step, answer)| {
-            let rule = self.forbidden.iter().find(|rule| rule.matches(answer))?;
+            let Answer::Refused { code, .. } = answer else { return None };
+            let rule = self.forbidden.iter().find(|rule| rule.matches(code, answer.is_deadlock()))?;
             Some((&**step, answer, rule))
         })
     }

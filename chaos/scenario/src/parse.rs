@@ -6,9 +6,7 @@ use crate::expected::is_end;
 use crate::scenario::{service_named, usual_service};
 use crate::sources::Sources;
 use crate::variables::Passing;
-use crate::{
-    Answer, Command, Expected, Forbidden, Item, Place, Placement, Scenario, Service, Step, call, pitfalls,
-};
+use crate::{Answer, Command, Expected, Item, Place, Placement, Scenario, Service, Step, call, pitfalls};
 use plait_wire::mysql::split::Splitter;
 use plait_words::fail::{Fail, Res};
 use std::collections::{BTreeMap, BTreeSet};
@@ -365,7 +363,7 @@ impl<'a> Parser<'a> {
             "check" if call::is_only(&step.text, "serial") && !step.expected.is_given() => {
                 self.scenario.items.push(Item::SerialCheck(step.place));
             }
-            "check" if let Some(rule) = Forbidden::of_check(&step.text) => {
+            "check" if let Some(rule) = crate::forbidden::of_check(&step.text) => {
                 if step.expected.is_given() {
                     return Err(misplaced("a check of errors has no answer", "delete the line below it"));
                 }

@@ -3,7 +3,8 @@
 use crate::Options;
 use crate::check::lines::normal;
 use crate::check::{ALMOST_DONE, Area, Column, Difference, FAILS, Mismatch, Store};
-use plait_control::aim::{Case, Failure};
+use crate::races::CaseName;
+use plait_control::aim::Failure;
 use plait_control::fail::{Fail, Res};
 use plait_control::{home, text};
 use std::collections::BTreeSet;
@@ -97,7 +98,7 @@ impl Accepted {
         }
         if kind == "case" {
             for name in pattern.split([' ', ',']).filter(|it| !it.is_empty()) {
-                let case: Case = name.parse().map_err(|why| format!("`{name}` is no case; {why}"))?;
+                let case: CaseName = name.parse().map_err(|why| format!("`{name}` is no case; {why}"))?;
                 self.spellings.push((kind, case.to_string()));
             }
             return Ok(());

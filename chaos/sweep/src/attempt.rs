@@ -9,7 +9,7 @@ use crate::runs::{Placed, Ran, Runner};
 use crate::shell::Exit;
 use crate::situation::Orders;
 use crate::stage::Fault;
-use plait_control::aim::{Case, Kind};
+use plait_control::aim::Case;
 use plait_control::fail::Res;
 
 impl Runner<'_> {
@@ -110,20 +110,20 @@ impl Runner<'_> {
         self.stage.ledger.note("aim", &tried.case.to_string());
         let request = self.baseline.request(tried.request.expect("only such cases are tried"));
         let branch = tried.case.branch;
-        let mut earlier =
-            self.baseline.requests_of(branch).iter().take_while(|it| !std::ptr::eq(*it, request));
-        let may_block = earlier.any(|it| it.may_conflict || it.kind == Kind::Lock);
         let mut fault = Fault {
             case: Case { branch, ..request.case(tried.case.failure) },
             name: tried.case,
             service: request.service,
             client: request.client,
             is_at_poll: request.is_poll,
-            may_block,
             sequel: None,
         };
 
-        let is_repeated = self.may_add_up(fault).await? && !self.repeated_faults.contains(&fault.kind());
+        let mut is_repeated = self.may_add_up(fault).await? && !self.repeated_faults.contains(&fault.kind());
+        if let Some(deferred) = self.deferred_repeats.as_mut().filter(|_| is_repeated) {
+            deferred.entry(fault.kind()).or_insert(tried.case);
+            is_repeated = false;
+        }
         let Episode { ran, mut is_alive } = match self.reach(fault, is_repeated).await? {
             Ok(episode) => episode,
             Err(broken) => {

@@ -4,7 +4,7 @@ use crate::account::has_effect;
 use crate::branches::Path;
 use crate::check::{Area, Store};
 use crate::data::reset::{Start, Triggers};
-use crate::data::{Copies, Reading};
+use crate::data::{Copies, Reading, keyspace};
 use crate::idle::never_rests;
 use crate::judge::{Damage, Harm};
 use crate::runs::{BEFORE_FAILS, Ran, Runner};
@@ -23,16 +23,16 @@ use std::time::Duration;
 
 /// So many runs in a row must send the same requests. The first run of a sweep is never among them.
 pub(crate) const RUNS_ALIKE: usize = 3;
-const RUNS_MAX: usize = 9;
+pub(crate) const RUNS_MAX: usize = 9;
 /// The first references of two orders in a row.
 pub(crate) const PAIRS: usize = 2;
 const EXCUSES_MAX: usize = 32;
 /// A command can be repeated without `--before` if that works so often. A case may use up as much as two runs.
 const REPEATS: usize = 3;
 /// A request that comes after such a pause, when the command has ended, is the work of another process or thread.
-const LATER: Duration = Duration::from_millis(50);
+pub(crate) const LATER: Duration = Duration::from_millis(50);
 /// A worker is given so long to react to a failure.
-const REACTION: Duration = Duration::from_millis(400);
+pub(crate) const REACTION: Duration = Duration::from_millis(400);
 const SHORT_WAIT_MIN: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
@@ -50,6 +50,8 @@ pub(crate) struct Baseline {
     pub stores_repeat_once: bool,
     /// The keys that each order changes, and that expire.
     pub expiring: BTreeSet<Store>,
+    /// The keys that the workers create at their start, and that do not expire.
+    pub set_up_keys: BTreeSet<keyspace::Name>,
     /// The time of the command, and that to the end of all its work.
     pub took: Duration,
     pub span: Duration,
@@ -239,7 +241,7 @@ impl Runner<'_> {
         Ok(Sample { ran, before, after: self.gauge.now.clone() })
     }
 
-    async fn samples(&mut self, step: &Step<'_>, mut triggers: Option<Triggers>) -> Res<Vec<Sample>> {
+    async fn samples(&mut self, step: &Step<'_>, mut triggers: Option<Rc<Triggers>>) -> Res<Vec<Sample>> {
         // Each connection of a pool that the sweep has closed may fail one run.
         let mut excuses = self.stage.proxy.look().await?.closed.min(EXCUSES_MAX);
         let mut samples: Vec<Sample> = Vec::new();
@@ -262,7 +264,7 @@ impl Runner<'_> {
                 continue;
             }
             check(self.ctx, &sample.ran)?;
-            if let Some(triggers) = triggers.take().map(Rc::new) {
+            if let Some(triggers) = triggers.take() {
                 self.gauge.check_complete()?;
                 let first = Start { data: untouched.clone(), triggers: triggers.clone() };
                 self.first_start = untouched.has_tables_of(&sample.after).then_some(first);
@@ -362,9 +364,10 @@ impl Runner<'_> {
             format!("{} commits several times, and no failure can be aimed in between", code(&it.shape))
         }));
         if self.options.stale_reads
+            && !self.options.lags_everywhere()
             && !baseline.requests.iter().any(|it| it.is_for_reader && it.kind == Kind::Read)
         {
-            doubts.push("no read could be stale, because none came to the port for readers; send them to $PLAIT_SQL_READER".to_owned());
+            doubts.push("no read could be stale, because none came to the port for readers; send them to $PLAIT_SQL_READER, or add --like galera".to_owned());
         }
         for (is_asked, service, option) in [
             (self.options.late_commits, Service::Sql, "--late-commits"),
@@ -462,8 +465,8 @@ impl Runner<'_> {
         self.watch_idle().await
     }
 
-    /// With `triggers`, the data is reset before each run after the first.
-    pub async fn record(&mut self, step: &Step<'_>, triggers: Option<Triggers>) -> Res<()> {
+    /// Starts the workers, and learns the background. Returns the stores of their start.
+    pub async fn learn_idle(&mut self, step: &Step<'_>) -> Res<BTreeSet<Store>> {
         self.naming.tells_clients_apart = !self.stage.workers.is_empty() || self.options.settle.is_some();
         self.naming.functions = self.gauge.sql.functions().await?;
         self.teach().await?;
@@ -471,6 +474,16 @@ impl Runner<'_> {
         let of_start = self.start_workers().await?;
         self.baseline.works_later = !self.naming.background.is_empty();
         self.naming.tells_clients_apart |= self.baseline.works_later;
+        self.teach().await.map(|()| of_start)
+    }
+
+    /// With `triggers`, the data is reset before each run after the first.
+    pub async fn record(
+        &mut self,
+        step: &Step<'_>,
+        triggers: Option<Rc<Triggers>>,
+        of_start: BTreeSet<Store>,
+    ) -> Res<()> {
         if self.subject.orders.is_some() {
             self.baseline.usual.copies = Copies::from([(Store::default(), 1)]);
         }

@@ -48,7 +48,7 @@ pub(crate) struct Tried {
 }
 
 impl Tried {
-    fn new(case: Case, request: Option<usize>, (fate, why): (Fate, &str)) -> Tried {
+    pub fn new(case: Case, request: Option<usize>, (fate, why): (Fate, &str)) -> Tried {
         Tried {
             case,
             request,
@@ -132,6 +132,7 @@ impl Choice<'_> {
 
         match failure {
             _ if options.rubric.as_ref().is_some_and(|rubric| !rubric.faults.contains(&failure)) => false,
+            _ if options.faults.as_ref().is_some_and(|faults| !faults.contains(&failure)) => false,
             _ if options.like == Some(Like::Innodb) && needs_cluster(failure, request) => false,
             // Galera repeats a single statement that came as text, once. A new row hardly meets two conflicts.
             Failure::Conflict => {
@@ -153,9 +154,16 @@ impl Choice<'_> {
             Failure::AnswerLate => request.commits || matches!(request.kind, Kind::Read | Kind::LockingRead),
             Failure::Crash => request.commits && matches!(request.client, Client::Worker(_)),
             Failure::StaleRead => {
+                let is_elsewhere = |it: &Request| {
+                    options.lags_everywhere()
+                        && it.service == Service::Sql
+                        && it.connection != request.connection
+                };
                 options.stale_reads
                     && commits_rows
-                    && requests[at..].iter().any(|it| it.is_for_reader && it.kind == Kind::Read)
+                    && requests[at..]
+                        .iter()
+                        .any(|it| it.kind == Kind::Read && (it.is_for_reader || is_elsewhere(it)))
             }
             Failure::WriteLost => {
                 options.lost_writes && commits_to(request, Service::Cache) && !request.is_poll
@@ -165,7 +173,16 @@ impl Choice<'_> {
                     && may_race
                     && requests[..at].iter().any(|it| commits_to(it, Service::Cache))
             }
-            Failure::RequestLost | Failure::AnswerLost | Failure::Kill | Failure::KillBeforeReply => true,
+            Failure::CacheRestart => {
+                let is_of_cache =
+                    |it: &Request| it.service == Service::Cache && is_about_data(it) && !it.is_poll;
+                !self.baseline.set_up_keys.is_empty() && requests.iter().position(is_of_cache) == Some(at)
+            }
+            Failure::RequestLost
+            | Failure::AnswerLost
+            | Failure::Kill
+            | Failure::KillBeforeReply
+            | Failure::Hold => true,
         }
     }
 
@@ -194,7 +211,7 @@ impl Choice<'_> {
         };
         if [failure, simpler].iter().any(|it| self.accepted.leaves_out("fault", it.word())) {
             Some("the file of accepted effects leaves this fault out")
-        } else if failure == Failure::PipelineLost {
+        } else if matches!(failure, Failure::PipelineLost | Failure::CacheRestart) {
             None
         } else if failure == Failure::ReadOnly && has_written() {
             Some("its connection has this case at its first write")
@@ -300,7 +317,7 @@ pub(crate) fn choose(runner: &Runner<'_>, has_company: bool) -> Vec<Tried> {
             rank,
             failure == Failure::DoubleClick,
             failure.is_race(),
-            matches!(failure, Failure::Outage | Failure::Silent),
+            matches!(failure, Failure::Outage | Failure::Silent | Failure::CacheRestart),
             !request.commits,
             !changes(request),
         )

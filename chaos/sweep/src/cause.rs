@@ -3,7 +3,7 @@
 use crate::finding::named;
 use crate::runs::{Ran, Runner};
 use crate::trace::code;
-use plait_control::aim::{Client, Kind, Outcome, Request};
+use plait_control::aim::{Client, Failure, Kind, Outcome, Request};
 
 /// A read that usually finds rows and has found none, with the commit that usually comes before it and has come after it.
 fn early_read<'a>(ran: &'a Ran, usual: &'a [Request]) -> Option<(&'a Request, &'a Request)> {
@@ -32,6 +32,7 @@ impl Runner<'_> {
         let is_of_worker = ran.hit().is_some_and(|hit| ran.requests[hit].client != Client::Command);
         match ran.orders.len() {
             2.. => "two orders meet",
+            _ if ran.requests.iter().any(|it| it.failure == Some(Failure::StaleRead)) => "a read is stale",
             _ if self.baseline.has_queue && is_of_worker => "a request of a worker fails",
             _ => "a request fails",
         }

@@ -227,10 +227,16 @@ impl Runner<'_> {
             }
         }
 
-        let unread = self.stage.proxy.take().await?.unread;
-        doubts.extend(
-            unread.iter().map(|(why, n)| format!("{} could not be read: {why}", counted(*n, "connection"))),
-        );
+        doubts.extend(self.unread_connections().await?);
         Ok(doubts)
+    }
+
+    /// A doubt for each reason why the doors could not read a connection.
+    pub async fn unread_connections(&self) -> Res<Vec<String>> {
+        let unread = self.stage.proxy.take().await?.unread;
+        Ok(unread
+            .iter()
+            .map(|(why, n)| format!("{} could not be read: {why}", counted(*n, "connection")))
+            .collect())
     }
 }

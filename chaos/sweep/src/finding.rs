@@ -6,10 +6,11 @@ use crate::judge::Damage;
 use crate::runs::Ran;
 use crate::trace::code;
 use crate::{COMMAND_LIMIT, Options, WAIT_LIMIT, reaction};
-use plait_control::aim::{Branch, Case, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
+use plait_control::aim::{Branch, Client, Failure, Kind, LATE_BY, Outcome, Request, Service};
 use plait_control::context::Context;
 use plait_control::text::{self, quoted};
 use serde::Serialize;
+use std::fmt::Display;
 
 /// A diagram has so many requests before the failure, and so many of each later phase.
 const SHOWN_BEFORE: usize = 4;
@@ -18,6 +19,7 @@ const SHOWN_AFTER: usize = 8;
 #[derive(Debug, Clone, Serialize)]
 pub struct Finding {
     /// `lost`, `doubled`, `check`, `stuck` or `unguarded`; in an assignment also `gave-up`.
+    /// A race of two operations has `not-serial`, `both-succeed`, `error`, `check` or `stuck`.
     pub harm: &'static str,
     /// The harm of the first case, and its failure, as clauses.
     pub outcome: String,
@@ -37,6 +39,11 @@ pub struct Finding {
     pub accept: String,
     /// The first case's requests around the failure.
     pub sequence: Vec<Message>,
+    /// A race of two operations has these instead: its requests in two columns, and the rows in which it and the serial runs differ.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub table: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub rows: Vec<String>,
     /// The last lines that an assignment's program has printed in that case.
     #[serde(skip)]
     pub output: Vec<String>,
@@ -103,6 +110,10 @@ pub(crate) fn clause(failure: Failure, request: &Request) -> String {
         Failure::FailoverRace => {
             format!("a failover loses the writes to the cache, and a second order passes before {name}")
         }
+        Failure::CacheRestart => {
+            format!("the cache restarts before {name}, without the keys that workers have set up")
+        }
+        Failure::Hold => format!("{name} is held"),
         Failure::RequestLost | Failure::Kill => format!("the connection is lost before {name}"),
     }
 }
@@ -175,6 +186,7 @@ fn answer(request: &Request, is_muted: bool) -> String {
         (Some(Failure::Outage), _) => {
             "never arrives; all connections are closed, and new ones too".to_owned()
         }
+        (Some(Failure::CacheRestart), _) => "never arrives; the cache restarts, and loses keys".to_owned(),
         (Some(Failure::Silent), _) => {
             "never arrives; the open connections stay silent, and new ones work".to_owned()
         }
@@ -196,17 +208,20 @@ fn answer(request: &Request, is_muted: bool) -> String {
 }
 
 pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
-    let mut requests: Vec<&Request> = ran
-        .requests
-        .iter()
-        .filter(|it| it.kind != Kind::Setup && !it.is_delayed || it.failure.is_some())
-        .collect();
+    // If the next order has not worked, the cause may be in how a connection was set up again.
+    let sets_up_again = |at: usize| !ran.next_requests.is_empty() && ran.hit().is_some_and(|hit| at > hit);
+    let is_shown = |(at, it): &(usize, &Request)| {
+        (it.kind != Kind::Setup || sets_up_again(*at)) && !it.is_delayed || it.failure.is_some()
+    };
+    let mut requests: Vec<&Request> =
+        ran.requests.iter().enumerate().filter(is_shown).map(|(_, it)| it).collect();
     let held = requests.iter().position(|request| request.failure.is_some_and(Failure::is_race));
     let first = held.or(requests.iter().position(|request| request.failure.is_some())).unwrap_or_default();
     // The request that a race holds reaches the server after those of the second run.
     let second = requests.iter().filter(|request| request.is_of_second_run).count();
     requests[first..=first + second].rotate_left(1);
-    let hit = first + second;
+    let (hit, end) = (first + second, requests.len());
+    requests.extend(&ran.next_requests);
 
     // Of a long phase, the writes say most.
     let phase = |places: std::ops::Range<usize>| {
@@ -219,7 +234,8 @@ pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
     let shown = (first.saturating_sub(SHOWN_BEFORE)..first)
         .chain(phase(first..hit))
         .chain([hit])
-        .chain(phase(hit + 1..requests.len()));
+        .chain(phase(hit + 1..end))
+        .chain(phase(end..requests.len()));
 
     let (mut next, mut lanes) = (0, Vec::new());
     let message = |at: usize| {
@@ -227,7 +243,7 @@ pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
         if !lanes.contains(&request.connection) {
             lanes.push(request.connection);
         }
-        let is_muted = at >= hit
+        let is_muted = (hit..end).contains(&at)
             && failed.failure == Some(Failure::PipelineLost)
             && request.connection == failed.connection;
 
@@ -243,10 +259,11 @@ pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
             request: request.shape.clone(),
             answer: answer(request, is_muted),
             is_failure: request.failure.is_some(),
-            event: failed.failure.filter(|_| at == first).and_then(event),
+            event: (failed.failure.filter(|_| at == first).and_then(event))
+                .or((at == end).then_some("a later order, without a fault")),
             has_arrived: !matches!(
                 request.failure,
-                Some(Failure::RequestLost | Failure::Outage | Failure::Silent)
+                Some(Failure::RequestLost | Failure::Outage | Failure::Silent | Failure::CacheRestart)
             ),
             is_answered: !is_muted && is_answered(request),
             skipped: at - std::mem::replace(&mut next, at + 1),
@@ -256,7 +273,7 @@ pub(crate) fn sequence(ran: &Ran) -> Vec<Message> {
 }
 
 /// The command that tries only this case.
-pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
+pub(crate) fn repeat(ctx: &Context, options: &Options, case: &dyn Display) -> String {
     if let Some(rubric) = &options.rubric {
         return rubric.repeat.clone();
     }
@@ -276,13 +293,16 @@ pub(crate) fn repeat(ctx: &Context, options: &Options, case: Case) -> String {
         .chain(checks)
         .chain(commands)
         .chain(options.workers.iter().map(|worker| ("worker", worker)))
+        .chain(options.rivals.iter().map(|rival| ("rival", rival)))
         .map(|(name, value)| format!(" --{name} {}", quoted(value)))
         .collect();
 
+    let forbidden: Vec<&str> = options.forbid.iter().map(|rule| rule.word()).collect();
     let flags = [
         (options.autocommit_conflicts, " --autocommit-conflicts".to_owned()),
         (options.reset, " --reset".to_owned()),
         (options.like.is_some(), options.like.map(|like| format!(" --like {like}")).unwrap_or_default()),
+        (!forbidden.is_empty(), format!(" --forbid {}", forbidden.join(","))),
         (options.all, " --all".to_owned()),
         (options.no_values, " --no-values".to_owned()),
         (options.stale_reads, " --stale-reads".to_owned()),
@@ -338,10 +358,12 @@ pub(crate) fn findings(
             reaction: reaction.sentence + &kept.unwrap_or_default(),
             remedy: reaction.remedy,
             effect: ran.differences.iter().map(|it| it.clause(!options.no_values).to_owned()).collect(),
-            repeat: repeat(ctx, options, tried.case),
+            repeat: repeat(ctx, options, &tried.case),
             cases: vec![tried.case.to_string()],
             accept: format!("ignore case {}", tried.case),
             sequence: sequence(ran),
+            table: String::new(),
+            rows: Vec::new(),
             output: ran.output.clone(),
         };
         found.push(((harm.damage, reaction.cause), finding));

@@ -2,6 +2,7 @@
 
 use crate::baseline::{Names, names};
 use crate::check::{Area, Store};
+use crate::data::keyspace;
 use crate::runs::{Ran, Runner};
 use crate::stage::QUIET;
 use crate::trace::{code, targets};
@@ -16,9 +17,9 @@ use tokio::time::sleep;
 
 /// Without a sign of a server or a worker, the doors are watched for this time before the first run, and for `LINGER` after it.
 const LISTEN: Duration = Duration::from_millis(300);
-const LINGER: Duration = Duration::from_secs(1);
+pub(crate) const LINGER: Duration = Duration::from_secs(1);
 /// With one, they are watched until nothing new has come for this time. Some workers poll every three seconds.
-const WINDOW: Duration = Duration::from_millis(3500);
+pub(crate) const WINDOW: Duration = Duration::from_millis(3500);
 /// A worker that writes at its start, or that the user has started, may have a heartbeat, and is watched for this time.
 /// Many beat every five seconds.
 const HEARTBEAT: Duration = Duration::from_millis(5500);
@@ -108,6 +109,17 @@ impl Runner<'_> {
         Ok(true)
     }
 
+    /// The keys that workers create with these first requests. One that had data `before` is the user's, and is left out.
+    fn set_up_keys(&self, requests: &[Request], before: &keyspace::Keyspace) -> BTreeSet<keyspace::Name> {
+        let of_workers = requests
+            .iter()
+            .filter(|it| it.service == Service::Cache && matches!(it.client, Client::Worker(_)));
+        let names =
+            of_workers.flat_map(|it| it.targets.iter().map(|key| (it.database, key.clone().into_bytes())));
+        let lasts = |name: &_| self.gauge.now.keys.get(name).is_some_and(|key| key.expires_ms == 0);
+        names.filter(lasts).filter(|name| before.get(name).is_none_or(|key| key.is_empty())).collect()
+    }
+
     /// Starts the workers, and learns the background. Returns the keys and files that they have made at their start,
     /// and the keys of their bookkeeping.
     pub async fn watch_idle(&mut self) -> Res<BTreeSet<Store>> {
@@ -134,6 +146,10 @@ impl Runner<'_> {
             self.stage.workers.iter().try_for_each(|worker| worker.check())?;
             let requests = proxy.take().await?.requests;
             self.gauge.read(&requests, &self.naming).await?;
+
+            if round == 0 {
+                self.baseline.set_up_keys = self.set_up_keys(&requests, &first.keys);
+            }
 
             let may_beat = round == 0 && requests.iter().any(|it| it.is_stored)
                 || self.stage.workers.is_empty() && requests.iter().any(|it| it.is_poll);

@@ -7,8 +7,8 @@ use crate::data::sql::{SHOWN_CHARS_MAX, Sql};
 use crate::runs::{Placed, Ran, Runner};
 use crate::shell::{Exit, Shell};
 use crate::situation::Orders;
-use crate::trace::code;
-use plait_control::aim::{Failure, plain};
+use crate::trace::{code, writes_to};
+use plait_control::aim::{Change, Failure, plain};
 use plait_control::fail::{Fail, Res};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -182,8 +182,26 @@ impl Runner<'_> {
                 && self.baseline.usual.is_beside_orders(store)
         };
 
-        let multiple =
-            mismatch.multiple(is_own, !named.is_empty()).or_else(|| mismatch.multiple(is_record, false))?;
+        // A new 2 in place of a 1 may count attempts. It does not if the very request that has failed was counted again.
+        let counted_again = || {
+            let failed = ran
+                .hit()
+                .map(|hit| &ran.requests[hit])
+                .filter(|it| it.is_stored && it.change == Change::Accumulates)?;
+            let mut counted = self.baseline.usual_in(ran.situation()).counted(&ran.requests);
+            let (_, found, usual) =
+                counted.find(|(write, found, usual)| write.key == failed.key && found > usual)?;
+
+            let columns = mismatch.from_usual.iter().map(|it| &it.column);
+            let mut own = columns.filter(|it| {
+                named.is_empty() && is_own(&it.store) && writes_to(failed, &it.store, &self.naming)
+            });
+            Some(Multiple::Repeated(own.next_back()?.clone(), found.div_ceil(usual)))
+        };
+
+        let multiple = (mismatch.multiple(is_own, !named.is_empty()))
+            .or_else(|| mismatch.multiple(is_record, false))
+            .or_else(counted_again)?;
         let harm = match multiple {
             Multiple::Repeated(column, count) => Damage::Doubled.told(format!(
                 "the order's change of {} is made {}",

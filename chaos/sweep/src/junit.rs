@@ -1,8 +1,7 @@
 //! Writes a sweep in JUnit's XML, which most CI systems show. Each case that was not left out is a test.
 
-use crate::baseline::Baseline;
-use crate::cases::{Fate, Tried};
-use crate::verdict::{Swept, said};
+use crate::cases::Fate;
+use crate::verdict::{Listed, Swept};
 use plait_control::fail::Fail;
 use plait_trial::junit::{Problem, Test, suite};
 use std::time::Duration;
@@ -23,12 +22,13 @@ pub(crate) fn of_failure(fail: &Fail, took: Duration) -> String {
     suite("sweep", &[completeness(&[format!("{}: {}", fail.what, fail.why)])], took)
 }
 
-pub(crate) fn document(swept: &Swept, baseline: &Baseline, cases: &[Tried]) -> String {
-    let of_case = |tried: &Tried| {
-        let name = tried.case.to_string();
+pub(crate) fn document(swept: &Swept, cases: &[Listed<'_>]) -> String {
+    let of_case = |tried: &Listed| {
+        let name = tried.name.clone();
         let finding = swept.findings.iter().find(|finding| finding.cases.contains(&name));
         let text = finding.map(|it| {
-            format!("{}\n{}\n{}", it.reaction, it.remedy, it.repeat.replacen(&it.cases[0], &name, 1))
+            let parts = [&it.table, &it.reaction, it.remedy, &it.repeat.replacen(&it.cases[0], &name, 1)];
+            parts.join("\n").trim_start_matches('\n').to_owned()
         });
         let is_open = swept.differences.iter().any(|group| group.is_open() && group.cases.contains(&name));
         let tag = match tried.fate {
@@ -42,10 +42,10 @@ pub(crate) fn document(swept: &Swept, baseline: &Baseline, cases: &[Tried]) -> S
         let problem = tag.map(|(tag, kind)| Problem {
             tag,
             kind,
-            message: tried.why.clone(),
+            message: tried.why.to_owned(),
             text: text.unwrap_or_default(),
         });
-        Test { name: format!("{} ({name})", said(baseline, tried)), took: tried.took, problem }
+        Test { name: format!("{} ({name})", tried.said), took: tried.took, problem }
     };
 
     let mut tests: Vec<Test> =

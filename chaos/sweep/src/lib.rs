@@ -1,6 +1,6 @@
 //! `plait sweep` runs the user's command once for each of its requests, and each failure that production can give it.
 //!
-//! It is a trial, in these steps:
+//! It is a trial. First `races` runs the command against each rival. Then come the faults, in these steps:
 //! 1. `idle`, `baseline` and `branches` learn what the application sends and changes without a fault.
 //! 2. `cases` chooses the cases. Each is a `situation` and a failure.
 //! 3. `attempt` tries each case: its fault, each `sequel`, and the `recovery`.
@@ -22,14 +22,17 @@ mod census;
 mod check;
 mod closing;
 mod data;
+mod examination;
 mod finding;
 mod idle;
 mod judge;
 mod junit;
+mod lock_waits;
 mod locks;
 mod peers;
 mod progress;
 mod proxy;
+mod races;
 mod reaction;
 mod recovery;
 mod references;
@@ -49,15 +52,15 @@ mod workers;
 pub use accepted::ACCEPTED_FILE;
 pub use data::reset::Triggers;
 pub use finding::Finding;
+pub use races::{CaseName, Race, RaceError};
 pub use review::Group;
 pub use rubric::{Inspection, Rubric, Rule, inspect};
 pub use shell::{ASIDE_VARIABLE, EndCommands, Transcript};
 pub use verdict::{Counts, Harmless, Swept};
 
 use accepted::Accepted;
-use cases::Tried;
 use plait_control::account::statuses;
-use plait_control::aim::Case;
+use plait_control::aim::{Case, Failure};
 use plait_control::cluster::Login;
 use plait_control::context::Context;
 use plait_control::fail::{Fail, Res};
@@ -68,10 +71,10 @@ use plait_control::operation::{self, Run, Title, Undo};
 use plait_control::ops::env;
 use plait_site::doors::{self, LeaveDoors};
 use plait_trial::{Setup, Trial, check_out};
+use plait_words::forbidden::Forbidden;
 use runs::Runner;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
-use unseen::Unseen;
 
 /// The usual [`Options::command_limit`].
 const COMMAND_LIMIT: Duration = Duration::from_secs(60);
@@ -82,6 +85,12 @@ pub const WAIT_LIMIT: Duration = Duration::from_secs(100);
 pub struct Options {
     /// A command for the shell, whose exit code 0 confirms the order `$PLAIT_ORDER`. `None`: the buyer of the site's shop.
     pub command: Option<String>,
+    /// Other commands, each of which is raced against it.
+    pub rivals: Vec<String>,
+    /// The errors that no such race may cause.
+    pub forbid: Vec<Forbidden>,
+    /// The faults to try; `None` for all.
+    pub faults: Option<Vec<Failure>>,
     /// A query that returns one row for each order, with that name somewhere in it.
     pub orders: Option<String>,
     /// Queries that must return no row, and commands that must succeed.
@@ -98,6 +107,7 @@ pub struct Options {
     pub like: Option<Like>,
     /// If there are any, only these are tried.
     pub cases: Vec<Case>,
+    pub races: Vec<Race>,
     /// Also tries the cases that can hardly differ from others.
     pub all: bool,
     /// Also gives conflicts to a plain INSERT outside a transaction.
@@ -127,6 +137,20 @@ pub struct Options {
 impl Options {
     fn prepares(&self) -> bool {
         self.reset || self.before.is_some()
+    }
+
+    fn names_cases(&self) -> bool {
+        self.cases.len() + self.races.len() > 0
+    }
+
+    fn has_faults(&self) -> bool {
+        !self.cases.is_empty()
+            || self.races.is_empty() && self.faults.as_ref().is_none_or(|it| !it.is_empty())
+    }
+
+    /// Each node of Galera applies a commit in its own time, and a proxy may lead two connections to two nodes.
+    fn lags_everywhere(&self) -> bool {
+        self.stale_reads && self.like == Some(Like::Galera)
     }
 
     fn has_checks(&self) -> bool {
@@ -203,6 +227,10 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
         let why = format!("a sweep takes {}", workers::WORKERS_MAX);
         return Err(Fail::usage("there are too many workers", why).next("let one --worker start several"));
     }
+    if let Some(race) = options.races.iter().find(|race| !race.is_possible(options.rivals.len())) {
+        let fail = Fail::usage(format!("the case {race} can't be run"), "its --rival options were others");
+        return Err(fail.next("copy the whole command that its finding shows"));
+    }
     options.junit.as_deref().map_or(Ok(()), check_out)?;
 
     let shares_locks =
@@ -214,61 +242,6 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
             .next("or start one with the real Galera: plait up --real sql"));
     }
     Subject::of(ctx, options, shares_locks)
-}
-
-/// Tries the cases, and counts everything again. Returns what that leaves open.
-async fn try_and_count(
-    run: &Run<'_>,
-    runner: &mut Runner<'_>,
-    cases: &mut [Tried],
-    ends: Option<Instant>,
-) -> Res<Unseen> {
-    run.step("cases", "failing each request in turn", async |step| {
-        progress::try_all(runner, cases, ends, step).await
-    })
-    .await?;
-
-    run.step("recount", "counting everything again", async |step| {
-        let doubts = runner.finish(cases, step).await?;
-        let mut unseen = Unseen::of(runner, cases).await?;
-        unseen.doubts.splice(..0, doubts);
-        Ok(unseen)
-    })
-    .await
-}
-
-/// Once the references exist, this gives a verdict, whatever ends the cases.
-async fn examine(run: &Run<'_>, trial: &Trial, runner: &mut Runner<'_>, ends: Option<Instant>) -> Res<Swept> {
-    let (ctx, options) = (run.ctx, runner.options);
-    let mut triggers = None;
-    if options.reset {
-        ctx.note("--reset undoes each change after the first order, also those of other clients");
-        run.on_failure(triggers.insert(Triggers::read(&mut runner.gauge.sql).await?))?;
-    }
-    run.step("record", "running the command without a fault", async |step| {
-        runner.record(step, triggers).await
-    })
-    .await?;
-
-    let mut cases = cases::choose(runner, runner.has_company().await?);
-    runner.gauge.spent = Duration::ZERO;
-    let (unseen, stop) = match try_and_count(run, runner, &mut cases, ends).await {
-        Ok(unseen) => (unseen, None),
-        Err(stop) => {
-            progress::cut_short(&mut cases);
-            runner.assign_aftermath(&mut cases);
-            (Unseen::after_stop(runner, &stop), Some(stop))
-        }
-    };
-
-    runner.save_recording(&cases)?;
-    let groups = review::groups(runner, &mut cases, options.accept && stop.is_none())?;
-    let swept = verdict::finish(trial, runner, &cases, groups, unseen)?;
-    if let Some(path) = &options.junit {
-        home::write(path, &junit::document(&swept, &runner.baseline, &cases))?;
-    }
-
-    Ok(Swept { stop, ..swept })
 }
 
 /// Ends the application, and does the last reset. That also follows a failure or Ctrl-C.
@@ -304,7 +277,7 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut
         Setup { name: "sweep", processes: 2, out: options.out.clone(), own_files, ..Setup::default() },
     )?;
     let mut runner = Runner::new(&trial, options, subject).await?;
-    let examined = Box::pin(examine(run, &trial, &mut runner, ends)).await;
+    let examined = Box::pin(examination::examine(run, &trial, &mut runner, ends)).await;
     let ended = examined.and_then(|swept| result.insert(swept).stop.clone().map_or(Ok(()), Err));
     match (ended, restore(runner).await) {
         (Err(fail), Err(second)) => Err(fail.leaving(&format!("The data is NOT reset: {}.", second.why))),

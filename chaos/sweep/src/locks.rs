@@ -3,6 +3,7 @@
 //! The nodes count them for `plait risks`. So this also finds those that no request shows, as in a trigger.
 
 use crate::cases::Tried;
+use crate::data::is_table;
 use crate::runs::{Ran, Runner};
 use crate::unseen::Unseen;
 use plait_control::aim::{Kind, Outcome, Request, Service};
@@ -90,6 +91,21 @@ impl Runner<'_> {
 }
 
 impl Unseen {
+    /// Adds a doubt if such a lock has ordered a race of two operations. `locked` has the requests that may have met one.
+    pub async fn add_met_locks(&mut self, ctx: &Context, before: &Counts, locked: &[Request]) -> Res<()> {
+        let is_met = |(rule, table): &&(Rule, Option<String>)| {
+            let names = |request: &Request| {
+                table.iter().any(|table| request.tables.iter().any(|it| is_table(it, table)))
+            };
+            locked.iter().any(|it| if *rule == Rule::NamedLock { it.kind == Kind::Lock } else { names(it) })
+        };
+        let met = counted_since(ctx, before).await?.keys().filter(is_met).find_map(named);
+        self.doubts.extend(met.map(|lock| {
+            format!("a race has met {lock}, which on Galera locks one node only; {NAME_SERVER}")
+        }));
+        Ok(())
+    }
+
     /// Adds the locks that the nodes have counted since `before`.
     pub async fn add_locks(&mut self, ctx: &Context, before: &Counts) -> Res<()> {
         let locks: Vec<String> = counted_since(ctx, before).await?.keys().filter_map(named).collect();

@@ -277,6 +277,11 @@ pub(crate) fn of(
             "New connections worked, and it kept waiting on those that were open.",
             "Give each request a time-out, and close its connection after that. If your server ends silent connections itself, accept the line `ignore fault silent`.",
         ),
+        Failure::CacheRestart if damage == Damage::Stuck => reaction(
+            ("cache-restart", 0),
+            "A worker sets keys up at its start, and did not make them again.",
+            "Make a consumer group or such a key again when it is missing. If your cache never loses data, accept the line `ignore fault cache-restart`.",
+        ),
         _ if matches!(damage, Damage::Stuck | Damage::Hung) => None,
         _ if damage == Damage::Unguarded => reaction(
             ("lost lock", 0),

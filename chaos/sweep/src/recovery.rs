@@ -34,6 +34,8 @@ struct Next {
     /// The first that has worked, with the data after it, or else the last.
     outcome: Result<(Ran, Reading), Ran>,
     took: Duration,
+    /// True if one before it was acknowledged, and is still not stored.
+    has_lost_one: bool,
 }
 
 /// One run of a case, and what has followed it.
@@ -60,7 +62,13 @@ impl Runner<'_> {
         self.observe(&mut ran, &before).await?;
 
         let left = ends.saturating_duration_since(Instant::now());
-        while ran.lacks_work && self.baseline.works_later && self.wait_on(&mut ran, left).await? {
+        while ran.lacks_work && self.baseline.works_later {
+            // Work that no queue has may be lost for good, as a message without a subscriber is. A later order may still work.
+            let may_be_lost = self.counts_orders() && !self.has_open_job(&ran);
+            let limit = if may_be_lost { left.min(2 * self.baseline.short_wait) } else { left };
+            if !self.wait_on(&mut ran, limit).await? {
+                break;
+            }
             self.observe(&mut ran, &before).await?;
         }
         self.close(&ran).await.map(|()| ran)
@@ -95,6 +103,7 @@ impl Runner<'_> {
                 }
                 return Ok(Ok(success));
             }
+            self.unstored.extend(ran.orders.iter().filter(|it| it.exit == Exit::Done).map(|it| it.number));
             failures += 1;
             streak = 0;
 
@@ -102,6 +111,7 @@ impl Runner<'_> {
                 |it: &Request| it.change == Change::Schema && matches!(it.outcome, Outcome::Error(_));
             let is_lasting = failures >= QUICK_RETRIES && ran.requests.iter().any(is_refused_schema);
             if ran.successes() > 0
+                && (!self.baseline.works_later || !self.counts_orders() || began.elapsed() >= limit)
                 || is_lasting
                 || began.elapsed() >= limit
                     && (failures >= QUICK_RETRIES || began.elapsed() >= self.options.command_limit)
@@ -149,6 +159,19 @@ impl Runner<'_> {
         is_next && !next.is_disturbed() && self.baseline.is_repeatable && self.options.before.is_none()
     }
 
+    /// Waits for the orders that were passed over while the application recovered. Returns true if one is missing at the time `ends`.
+    async fn stays_unstored(&mut self, ends: Instant) -> Res<bool> {
+        loop {
+            let copies = self.count(&[], false).await?;
+            self.unstored
+                .retain(|order| !copies.get(order).is_some_and(|it| self.baseline.usual.has_stored(it)));
+            if self.unstored.is_empty() || Instant::now() >= ends {
+                return Ok(!self.unstored.is_empty());
+            }
+            self.idle().await?;
+        }
+    }
+
     /// Places orders without a fault after a run, and then ends what is left of its fault.
     async fn next_order(&mut self, ran: &Ran) -> Res<Next> {
         // The wait for the case's own order counts, for the most part.
@@ -158,15 +181,18 @@ impl Runner<'_> {
             .max(patience / 5)
             .max(self.baseline.short_wait.min(patience));
         let prepares = !self.baseline.is_repeatable || matches!(ran.orders[0].exit, Exit::Unprepared(_));
+        self.unstored.clear();
         let outcome = self.recover(prepares, limit, ran.hit().is_none() && ran.successes() == 0).await?;
         let took = began.elapsed();
+        let has_lost_one =
+            outcome.is_ok() && !self.unstored.is_empty() && self.stays_unstored(began + patience).await?;
 
         self.stage.proxy.order(Order::Writable).await?;
         if ran.requests.iter().any(|it| it.failure == Some(Failure::Silent)) {
             self.stage.await_quiet(self.baseline.short_wait).await?;
             self.idle().await?;
         }
-        Ok(Next { outcome, took })
+        Ok(Next { outcome, took, has_lost_one })
     }
 
     /// True if the connection that has had the run's fault is still open, and there are more than `open_before`.
@@ -217,7 +243,19 @@ impl Runner<'_> {
     }
 
     /// If the application has not worked again, this restarts it, and gives that harm to its case. `lead` begins the clause.
-    async fn conclude(&mut self, mut ran: Ran, Next { outcome, took }: Next, lead: &str) -> Res<Episode> {
+    async fn conclude(
+        &mut self,
+        mut ran: Ran,
+        Next { outcome, took, has_lost_one }: Next,
+        lead: &str,
+    ) -> Res<Episode> {
+        if has_lost_one {
+            let clause =
+                format!("{lead}the next order is acknowledged, but not stored, and later ones work again");
+            self.proved.insert(Damage::Stuck);
+            ran.other_harm = Some(Damage::Lost.told(clause));
+            ran.harm = ran.harm.or(ran.other_harm.clone());
+        }
         let Err(later) = outcome else { return Ok(Episode { ran, is_alive: true }) };
 
         let clause = match self.stage.workers.iter().find(|worker| worker.has_quit()) {
@@ -240,6 +278,7 @@ impl Runner<'_> {
         match self.last_case {
             _ if is_proved && ran.hit().is_some() => {
                 ran.other_harm = Some(Damage::Stuck.told(clause));
+                ran.next_requests = later.requests;
                 // Work that only waits for a broken worker is no harm of its own. The last count tells whether it was lost.
                 let is_counted_again = is_alive && self.counts_orders() && !self.options.prepares();
                 let is_awaited = |harm: &Harm| match harm.damage {

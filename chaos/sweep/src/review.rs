@@ -5,6 +5,7 @@ use crate::cases::{Fate, Tried};
 use crate::check::{Area, Column, Mismatch, Store, lines};
 use crate::data::keyspace::EXPIRES;
 use crate::finding::Message;
+use crate::races::Raced;
 use crate::runs::{Ran, Runner};
 use crate::situation::Orders;
 use crate::trace::writes_to;
@@ -37,6 +38,9 @@ pub struct Group {
     pub cases: Vec<String>,
     /// The first case's requests around the failure.
     pub sequence: Vec<Message>,
+    /// A race of two operations has this table instead.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub table: String,
     /// The size of its largest difference.
     #[serde(skip)]
     size: u8,
@@ -145,9 +149,10 @@ impl<'a> Review<'a> {
                 state,
                 advice: advice.to_owned(),
                 failure: tried.map(|tried| verdict::said(&runner.baseline, tried)),
-                repeat: tried.map(|tried| finding::repeat(runner.ctx, runner.options, tried.case)),
+                repeat: tried.map(|tried| finding::repeat(runner.ctx, runner.options, &tried.case)),
                 cases: Vec::new(),
                 sequence: tried.map(|tried| finding::sequence(&tried.runs[0])).unwrap_or_default(),
+                table: String::new(),
                 size: 0,
             });
         }
@@ -218,6 +223,27 @@ impl<'a> Review<'a> {
         }
     }
 
+    /// Adds the races whose data only the user can judge.
+    fn add_races(&mut self, raced: &Raced) {
+        for (_, finding) in raced.findings.iter().filter(|(fate, _)| *fate == Fate::Differs) {
+            let line = [finding.outcome.clone()]
+                .into_iter()
+                .chain(finding.effect.clone())
+                .collect::<Vec<_>>()
+                .join("; ");
+            let is_accepted = self.runner.subject.accepted.has(&line);
+
+            let group = self.add(line, "", is_accepted, &finding.reaction, None);
+            (group.failure, group.repeat) = (Some(finding.failure.clone()), Some(finding.repeat.clone()));
+            group.table.clone_from(&finding.table);
+            group.cases.extend(finding.cases.clone());
+        }
+
+        let runner = self.runner;
+        let unexplained = raced.unexplained.iter().filter(|it| !runner.has_rules() && !runner.ignores(it));
+        unexplained.for_each(|column| self.add_unexplained(column));
+    }
+
     fn add_unexplained(&mut self, column: &Column) {
         let line = format!("{column} varies without a fault, so only a check can judge it");
         let is_accepted = self.runner.subject.accepted.has(&line);
@@ -244,10 +270,11 @@ fn is_written_once(runner: &Runner<'_>, store: &Store, cases: &[Tried]) -> bool 
     changes == [Change::Adds] && runs.filter(|ran| ran.situation().orders != Orders::Repeated).all(is_once)
 }
 
-fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried]) -> Review<'a> {
+fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried], raced: &Raced) -> Review<'a> {
     let mut review = Review { runner, suggested: suggestions(runner, cases), groups: Vec::new() };
     review.add_cases(cases);
     review.groups.sort_by_key(|group| std::cmp::Reverse((group.size, group.cases.len())));
+    review.add_races(raced);
 
     for column in runner.checker.unexplained().iter().filter(|it| !runner.has_rules() && !runner.ignores(it))
     {
@@ -259,8 +286,13 @@ fn review<'a>(runner: &'a Runner<'a>, cases: &'a [Tried]) -> Review<'a> {
 }
 
 /// If it `accepts`, this also adds the open groups to the file, and judges the cases as the next sweep will.
-pub(crate) fn groups(runner: &mut Runner<'_>, cases: &mut [Tried], accepts: bool) -> Res<Vec<Group>> {
-    let Review { mut groups, mut suggested, .. } = review(runner, cases);
+pub(crate) fn groups(
+    runner: &mut Runner<'_>,
+    cases: &mut [Tried],
+    raced: &Raced,
+    accepts: bool,
+) -> Res<Vec<Group>> {
+    let Review { mut groups, mut suggested, .. } = review(runner, cases, raced);
     if !accepts {
         return Ok(groups);
     }
@@ -270,7 +302,7 @@ pub(crate) fn groups(runner: &mut Runner<'_>, cases: &mut [Tried], accepts: bool
     runner.baseline.usual.copies.retain(|store, _| !suggested.contains_key(store));
     runner.ignored.extend(suggested.into_keys());
     cases.iter_mut().for_each(|tried| runner.judge_again(tried));
-    groups.extend(review(runner, cases).groups);
+    groups.extend(review(runner, cases, raced).groups);
 
     let mut lines = String::new();
     for group in groups.iter_mut().filter(|group| group.is_open()) {

@@ -8,6 +8,7 @@ use crate::check::{Checker, Difference, Effect, Store};
 use crate::data::reset::Start;
 use crate::data::{Copies, Gauge, Reading};
 use crate::judge::{self, Damage, Harm};
+use crate::lock_waits::LockWaits;
 use crate::peers::{Seen, Watch};
 use crate::proxy::Proxy;
 use crate::recovery::FaultKind;
@@ -65,7 +66,7 @@ pub(crate) struct Ran {
     pub has_settled_again: bool,
     /// True if the order has failed, and was sent again.
     pub is_redelivered: bool,
-    /// True if the sweep has stopped waiting for an order on a silent connection. Its data is not judged.
+    /// True if the sweep has stopped waiting for an order on a silent connection, or has removed keys. Its data is not judged.
     pub is_given_up: bool,
     pub is_quiet: bool,
     /// The ports of nodes that were used past the front doors. Only the baseline looks for them.
@@ -91,6 +92,8 @@ pub(crate) struct Ran {
     pub output: Vec<String>,
     /// The harm that remains if a lost order comes after all: the application had not worked again.
     pub other_harm: Option<Harm>,
+    /// The requests of the run without a fault that has shown that.
+    pub next_requests: Vec<Request>,
     /// True if the command has succeeded, and a part of its work is not there.
     pub lacks_work: bool,
     /// The time at which the command had ended, and that of the last look at the data.
@@ -220,8 +223,12 @@ pub(crate) struct Runner<'a> {
     pub last_case: Option<Case>,
     /// The harm that has shown only after its case, before the next fault.
     pub aftermath: Option<(Case, Harm)>,
+    /// The orders that were acknowledged since the latest fault, and whose work had not come when the next one began.
+    pub unstored: BTreeSet<u64>,
     /// The faults that the application has had many times in a row.
     pub repeated_faults: BTreeSet<FaultKind>,
+    /// It is there while those repeats are left for the end, and has the first case of each fault.
+    pub deferred_repeats: Option<BTreeMap<FaultKind, Case>>,
 }
 
 impl<'a> Runner<'a> {
@@ -238,6 +245,7 @@ impl<'a> Runner<'a> {
             keeps_values: !options.no_values,
             races_on_one_node: options.like == Some(Like::Innodb)
                 || options.rubric.is_some() && !options.workers.is_empty(),
+            lags_everywhere: options.lags_everywhere(),
             lags_long: options.rubric.is_some(),
         };
 
@@ -262,6 +270,7 @@ impl<'a> Runner<'a> {
                 .zip(&options.workers)
                 .map(|(number, line)| Worker::new(&shell, number, line, logs))
                 .collect::<Res<_>>()?,
+            lock_waits: LockWaits::default(),
             shell,
             mark,
             scale: cluster::timing_scale(&ctx.place, Slot::ALL[0]),
@@ -292,7 +301,9 @@ impl<'a> Runner<'a> {
             dead_ends: BTreeSet::new(),
             last_case: None,
             aftermath: None,
+            unstored: BTreeSet::new(),
             repeated_faults: BTreeSet::new(),
+            deferred_repeats: None,
         })
     }
 

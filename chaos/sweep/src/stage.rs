@@ -7,6 +7,7 @@ use crate::data::keys::Cache;
 use crate::data::keyspace::{self, Keyspace};
 use crate::data::sql::Sql;
 use crate::judge::Harm;
+use crate::lock_waits::LockWaits;
 use crate::proxy::{LOOK_SOON, Proxy};
 use crate::runs::{Placed, Ran};
 use crate::sequel::Sequel;
@@ -29,13 +30,13 @@ use tokio::time::sleep;
 
 /// The doors are quiet when no request has come for this time. They must become so within `QUIET_MAX`.
 pub(crate) const QUIET: Duration = Duration::from_millis(20);
-const QUIET_MAX: Duration = Duration::from_secs(10);
+pub(crate) const QUIET_MAX: Duration = Duration::from_secs(10);
 /// Time between two looks at the doors while a command runs.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// A request of a race's second run that takes so long waits for the first run, at a timing scale of 1.
+/// A check that takes so long waits for a lock of the run that is held, at a timing scale of 1.
 const LOCK_WAIT: Duration = Duration::from_millis(250);
-/// So does a second run that takes this much longer than three usual ones.
-const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
+/// The second run of a race waits for the first if it takes this much longer than three usual ones.
+pub(crate) const SECOND_RUN_GRACE: Duration = Duration::from_secs(2);
 /// A second run polls if it has sent one request so many times more than usual.
 const POLLS_MIN: usize = 3;
 /// An assignment's program gets this much more time while the replica lags.
@@ -56,8 +57,6 @@ pub(crate) struct Fault {
     pub service: Service,
     pub client: Client,
     pub is_at_poll: bool,
-    /// True if the first run of a race has taken a lock before it is held.
-    pub may_block: bool,
     pub sequel: Option<Sequel>,
 }
 
@@ -80,6 +79,7 @@ pub(crate) struct Stage<'a> {
     /// They end before the doors let their connections go.
     pub workers: Vec<Worker>,
     pub proxy: Proxy,
+    pub lock_waits: LockWaits,
     pub shell: Shell,
     /// An order's name is this mark, its number and an `x`, so that none is a part of another.
     pub mark: String,
@@ -119,11 +119,15 @@ impl Stage<'_> {
         self.proxy.await_quiet(quiet.max(QUIET), QUIET_MAX + self.options.late_by).await
     }
 
-    /// Runs the command once, and notes that in the trial's history. It is given up when it has sent too many requests.
     async fn buy(&self, shell: &Shell, client: usize, number: u64) -> Res<Placed> {
+        self.place(self.command, shell, client, number).await
+    }
+
+    /// Runs an operation once, and notes that in the trial's history. It is given up when it has sent too many requests.
+    pub async fn place(&self, line: &str, shell: &Shell, client: usize, number: u64) -> Res<Placed> {
         let order = self.name(number);
         let began = self.ledger.begin(client, "front door", "add", &order.as_str().into());
-        let mut running = pin!(shell.run(self.command, &order));
+        let mut running = pin!(shell.run(line, &order));
         let exit = loop {
             if let Ok(exit) = tokio::time::timeout(LOOK_EVERY, &mut running).await {
                 break exit?;
@@ -203,13 +207,12 @@ impl Stage<'_> {
     }
 
     /// Runs the second order while the first is held, and lets the first go on.
-    async fn race(&self, scene: &Scene<'_>, fault: Fault) -> Res<Placed> {
+    async fn race(&self, scene: &Scene<'_>) -> Res<Placed> {
         let has_ended = Cell::new(false);
         let buy = async { self.buy(&scene.shell, 1, scene.orders[1]).await.inspect(|_| has_ended.set(true)) };
 
         let late = Instant::now() + self.hold_max(scene.baseline);
         let release = async {
-            let is_stuck = |look: &Look| fault.may_block && look.waiting > Some(LOCK_WAIT * self.scale);
             let is_over = |look: &Look| {
                 has_ended.get() && look.waiting.is_none() && look.idle >= scene.baseline.quiet_after_fault
             };
@@ -217,7 +220,7 @@ impl Stage<'_> {
                 let look = self.proxy.look().await?;
                 // Outside an assignment a run may poll on, because it may then go on without its lock.
                 let is_polling = self.options.rubric.is_some() && self.is_polling(scene.baseline).await?;
-                if is_stuck(&look) || is_over(&look) || is_polling {
+                if is_over(&look) || is_polling || self.lock_waits.has_any(self.ctx, &look).await? {
                     break;
                 }
                 sleep(LOOK_SOON).await;
@@ -256,7 +259,14 @@ impl Stage<'_> {
         let failure = fault.last();
         let is_held = async || self.watch(|look| look.is_held, || scene.is_over.get()).await;
         if !(failure.is_race()
-            || matches!(failure, Failure::Crash | Failure::WriteLost | Failure::CommitLate | Failure::Outage))
+            || matches!(
+                failure,
+                Failure::Crash
+                    | Failure::WriteLost
+                    | Failure::CommitLate
+                    | Failure::Outage
+                    | Failure::CacheRestart
+            ))
             || !is_held().await?
         {
             return Ok(());
@@ -274,6 +284,11 @@ impl Stage<'_> {
                 let copy = keyspace::copy(&mut Cache::new(self.ctx), scene.keys).await?;
                 self.proxy.order(Order::Release).await?;
                 is_held().await?;
+                self.fail_over(&copy).await?;
+            }
+            (Failure::CacheRestart, _) => {
+                let mut copy = keyspace::copy(&mut Cache::new(self.ctx), scene.keys).await?;
+                copy.retain(|name, _| !scene.baseline.set_up_keys.contains(name));
                 self.fail_over(&copy).await?;
             }
             (Failure::Outage, _) => {
@@ -299,7 +314,7 @@ impl Stage<'_> {
                 if let Some(copy) = &copy {
                     self.fail_over(copy).await?;
                 }
-                *second = Some(self.race(scene, fault).await?);
+                *second = Some(self.race(scene).await?);
             }
         }
         self.proxy.order(Order::Release).await.map(drop)
@@ -365,6 +380,7 @@ impl Stage<'_> {
             order.exit = Exit::Failed("no answer".to_owned());
             ran.is_given_up = true;
         }
+        ran.is_given_up |= fault.last() == Failure::CacheRestart;
 
         for _ in 0..REDELIVERIES {
             if fault.sequel != Some(Sequel::Redelivery) || !matches!(order.exit, Exit::Failed(_)) {
@@ -465,6 +481,7 @@ impl Stage<'_> {
             sequel: fault.and_then(|fault| fault.sequel?.case()),
             orders: orders.to_vec(),
             finds_pipelines: !baseline.is_known(),
+            turns: None,
         };
         let scene = Scene {
             orders,

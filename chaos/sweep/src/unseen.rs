@@ -4,6 +4,7 @@ use crate::branches::OWN_WRITES_MAX;
 use crate::cases::{Fate, IS_KNOWN, Tried};
 use crate::check::Area;
 use crate::peers::{self, Seen};
+use crate::races::{IS_BEYOND_LIMIT, Raced};
 use crate::runs::Runner;
 use crate::situation::Situation;
 use crate::trace::code;
@@ -11,6 +12,7 @@ use crate::verdict::said;
 use plait_control::aim::{Client, Failure, Kind, Request, Service, is_one_step};
 use plait_control::cluster::Cluster;
 use plait_control::fail::{Code, Fail, Res};
+use plait_control::like::Like;
 use plait_control::ports::BLOCK;
 use plait_control::text::{counted, span};
 use std::time::Duration;
@@ -53,13 +55,20 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
     let parts = [
         (!runner.judges_races(), format!("two orders at once, and {repeat}, which need a check")),
         (
-            runner.judges_races() && !cases.iter().any(|it| it.case.failure == Failure::Race),
+            runner.judges_races()
+                && options.faults.is_none()
+                && !cases.iter().any(|it| it.case.failure == Failure::Race),
             "two orders at once, because none can pass between the requests of another".to_owned(),
         ),
         (
             runner.judges_races() && why_no_repeat.is_some(),
             format!("{repeat}, because {}", why_no_repeat.unwrap_or(&"")),
         ),
+        (
+            options.rivals.is_empty() && options.rubric.is_none(),
+            "races with another operation (--rival)".to_owned(),
+        ),
+        (options.faults.is_some(), "the faults that --faults does not name".to_owned()),
         (!options.reset, "the first order (--reset)".to_owned()),
         (
             is_partly_tried(Failure::AnswerLate) || is_partly_tried(Failure::Outage),
@@ -70,7 +79,8 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
             "a silent server, and one fault many times in a row, at a queue's worker (--all)".to_owned(),
         ),
         (
-            !options.stale_reads && has_request(|it| it.is_for_reader),
+            !options.stale_reads
+                && (has_request(|it| it.is_for_reader) || options.like == Some(Like::Galera) && commits_rows),
             "stale reads (--stale-reads)".to_owned(),
         ),
         (
@@ -80,6 +90,10 @@ fn outside(runner: &Runner<'_>, cases: &[Tried], window: Duration) -> Vec<String
         (
             !options.lost_writes && has_request(|it| it.commits && it.service == Service::Cache),
             "lost writes of the cache (--lost-writes)".to_owned(),
+        ),
+        (
+            has_request(|it| it.service == Service::Cache && it.kind != Kind::Setup),
+            "a restart of the cache that loses all keys and scripts".to_owned(),
         ),
         (baseline.works_later && options.workers.is_empty(), "crashes (--worker)".to_owned()),
         (
@@ -118,15 +132,56 @@ impl Unseen {
             return Ok(unseen);
         }
 
-        unseen.doubts.extend(runner.gauge.unread.iter().filter(|_| !runner.has_rules()).cloned());
-        unseen.add_services(runner);
-        unseen.add_servers(runner)?;
         unseen.add_workers(runner).await?;
-        unseen.add_procedures(runner).await?;
+        unseen.add_surroundings(runner).await.map(|()| unseen)
+    }
+
+    /// For a sweep that has only raced. `requests` are those of its serial runs.
+    pub async fn without_faults(runner: &mut Runner<'_>, requests: &[Request]) -> Res<Unseen> {
+        runner.baseline.requests = requests.to_vec();
+        let mut unseen = Unseen { doubts: runner.baseline.doubts.clone(), ..Unseen::default() };
+        unseen.doubts.extend(runner.unread_connections().await?);
+
+        unseen.outside.push("any fault".to_owned());
+        unseen.outside.extend(runner.subject.accepted.ignored().iter().map(|it| format!("{it} (ignored)")));
+        unseen.add_surroundings(runner).await.map(|()| unseen)
+    }
+
+    /// Adds the data, the servers and the locks that a sweep can't see into.
+    async fn add_surroundings(&mut self, runner: &mut Runner<'_>) -> Res<()> {
+        self.doubts.extend(runner.gauge.unread.iter().filter(|_| !runner.has_rules()).cloned());
+        self.add_services(runner);
+        self.add_servers(runner)?;
+        self.add_procedures(runner).await?;
         if runner.shares_locks {
-            unseen.add_locks(runner.ctx, &runner.earlier_risks).await?;
+            self.add_locks(runner.ctx, &runner.earlier_risks).await?;
         }
-        Ok(unseen)
+        Ok(())
+    }
+
+    /// Adds what the races of two operations have left out.
+    pub async fn add_races(&mut self, runner: &Runner<'_>, raced: &Raced) -> Res<()> {
+        if raced.pairs.is_empty() {
+            return Ok(());
+        }
+
+        let count = |why: &str| raced.entries.iter().filter(|it| it.why == why).count() as u64;
+        if let beyond @ 1.. = count(IS_BEYOND_LIMIT) {
+            self.caveats += &format!("; a limit leaves out {} with two switches", counted(beyond, "race"));
+            self.outside.push(format!("{} with two switches (--all)", counted(beyond, "race")));
+        }
+        if let known @ 1.. = count(IS_KNOWN) {
+            self.caveats += &format!("; known findings leave out {}", counted(known, "race"));
+        }
+
+        self.outside.push(
+            "races with more than two switches, or in files and in the application's memory".to_owned(),
+        );
+        if !runner.races_apart() && runner.options.like.is_none() {
+            self.outside.push("races on two nodes (--like galera, or --like plait)".to_owned());
+            self.add_met_locks(runner.ctx, &runner.earlier_risks, &raced.locked).await?;
+        }
+        Ok(())
     }
 
     /// For a sweep that has ended early. It asks no server, because a question may have been cut short.

@@ -77,6 +77,8 @@ pub enum Failure {
     LockTimeout,
     Kill,
     KillBeforeReply,
+    /// The request waits until [`TestCluster::release`](crate::TestCluster::release).
+    Hold,
 }
 
 impl Failure {
@@ -94,6 +96,7 @@ impl Failure {
             Failure::LockTimeout => "lock-timeout",
             Failure::Kill => "kill",
             Failure::KillBeforeReply => "kill-before-reply",
+            Failure::Hold => "hold",
         }
     }
 }

@@ -94,6 +94,40 @@ impl TestCluster {
         self.run(&["aim", "fired"])
     }
 
+    /// Waits until the newest aimed fault has hit a request, for up to a minute.
+    pub fn wait_fired(&self) -> io::Result<()> {
+        self.run(&["aim", "wait"])
+    }
+
+    /// Lets the requests go on that [`Failure::Hold`](crate::Failure::Hold) holds.
+    pub fn release(&self) -> io::Result<()> {
+        self.run(&["aim", "release"])
+    }
+
+    /// Runs `operation`, and returns a line of `plait aim list` for each request that has passed a proxy meanwhile.
+    /// The proxies' connections are closed before and after it.
+    pub fn requests(&self, operation: impl FnOnce()) -> io::Result<Vec<String>> {
+        let mut command = self.plait();
+        command
+            .args(["--quiet", "aim", "list"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
+        let mut list = command.spawn()?;
+
+        // Its first line says that it listens, or why it does not.
+        let mut messages = BufReader::new(list.stderr.take().expect("it is piped"));
+        messages.fill_buf()?;
+        operation();
+
+        let output = list.wait_with_output()?;
+        if !output.status.success() {
+            return Err(io::Error::other(io::read_to_string(messages)?.trim()));
+        }
+        let lines = String::from_utf8_lossy(&output.stdout);
+        Ok(lines.lines().filter(|line| line.starts_with("--nth")).map(str::to_owned).collect())
+    }
+
     /// Waits until each service acknowledges writes, as it does again after a failover.
     pub fn wait_available(&self) -> io::Result<()> {
         self.run(&["wait", "--for", "available"])

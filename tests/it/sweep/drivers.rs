@@ -101,6 +101,19 @@ fn the_chaos_tests_for_pytest() {
 }
 
 #[test]
+fn the_fixture_for_pytest_holds_and_lists_requests() {
+    if need::program("pytest") {
+        let mut pytest = generous("pytest");
+        pytest
+            .args(["-p", "no:cacheprovider", "test_race.py"])
+            .current_dir(root().join("tests/examples/pytest"));
+        let ran =
+            run(pytest.env("PLAIT", binary("plait")).env("PYTHONDONTWRITEBYTECODE", "1"), WAIT_MAX).ok();
+        assert!(ran.out.contains("2 passed"), "{ran}");
+    }
+}
+
+#[test]
 fn the_example_for_phpunit() {
     example_passes("phpunit", &["phpunit", "--do-not-cache-result", "CheckoutTest.php"], "OK (2 tests");
 }

@@ -134,7 +134,7 @@ impl fmt::Display for Column {
 
 impl Setting {
     /// Replaces the names of orders by symbols.
-    fn masked(&self, text: &str) -> String {
+    pub fn masked(&self, text: &str) -> String {
         let lower = text.to_ascii_lowercase();
         let mut masked = String::new();
         let mut copied = 0;

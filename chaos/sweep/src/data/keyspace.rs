@@ -45,12 +45,17 @@ pub(crate) struct Key {
 }
 
 /// The number of a database, and a key in it.
-pub(super) type Name = (u32, Vec<u8>);
+pub(crate) type Name = (u32, Vec<u8>);
 pub(crate) type Keyspace = BTreeMap<Name, Rc<Key>>;
 
 impl Key {
     pub fn has_expired(&self, now_ms: i64) -> bool {
         (1..=now_ms).contains(&self.expires_ms)
+    }
+
+    /// True for a stream without entries.
+    pub fn is_empty(&self) -> bool {
+        self.elements.is_empty()
     }
 
     async fn read(cache: &mut Cache<'_>, (database, name): &Name) -> Res<Option<Key>> {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 /// So much of a query or of a row is shown.
 pub(crate) const SHOWN_CHARS_MAX: usize = 120;
-pub(super) const SYSTEM_DATABASES: &str = "('mysql', 'information_schema', 'performance_schema', 'sys')";
+pub(crate) const SYSTEM_DATABASES: &str = "('mysql', 'information_schema', 'performance_schema', 'sys')";
 /// The errors for a missing database, column and table.
 const MISSING: [u32; 3] = [1049, 1054, 1146];
 const ATTEMPTS: usize = 3;

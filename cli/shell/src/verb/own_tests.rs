@@ -10,7 +10,7 @@ use std::process::ExitCode;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum OwnTestsVerb {
-    /// Fail each request of your application in turn, and find its lost and doubled writes
+    /// Fail each request of your application in turn, or race two of its operations
     Sweep(Box<SweepArgs>),
     /// Inject a fault into one request at the proxy: plait aim answer-lost COMMIT
     Aim(AimArgs),
@@ -28,9 +28,9 @@ pub enum OwnTestsVerb {
 }
 
 impl OwnTestsVerb {
-    /// True for `plait run`, whose command gets the terminal and the user's own umask.
+    /// True for `plait run` and `plait aim list`, whose command gets the terminal and the user's own umask.
     pub(crate) fn is_run(&self) -> bool {
-        matches!(self, OwnTestsVerb::Run(_))
+        matches!(self, OwnTestsVerb::Run(_)) || matches!(self, OwnTestsVerb::Aim(args) if args.is_list())
     }
 }
 

@@ -2,12 +2,15 @@
 
 use crate::cli::Ctx;
 use crate::say::{Say, count};
-use plait_control::aim::{Case, LATE_BY};
-use plait_control::fail::{Code, Res};
+use plait_control::aim::{Failure, LATE_BY};
+use plait_control::fail::{Code, Fail, Res};
 use plait_control::faults;
 use plait_control::like::Like;
 use plait_control::text::{counted, quoted};
-use plait_sweep::{ACCEPTED_FILE, Counts, Finding, Group, Harmless, Options, Swept, WAIT_LIMIT};
+use plait_sweep::{
+    ACCEPTED_FILE, CaseName, Counts, Finding, Group, Harmless, Options, RaceError, Swept, WAIT_LIMIT,
+};
+use plait_words::forbidden::Forbidden;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -23,6 +26,15 @@ pub struct SweepArgs {
     /// The same as a line for the shell
     #[arg(long, group = "application")]
     command: Option<String>,
+    /// A shell command for another operation, with the same $PLAIT_ORDER; each race of the two must equal one serial order
+    #[arg(long, value_name = "COMMAND", requires = "application")]
+    rival: Vec<String>,
+    /// Try only these faults, as in answer-lost,conflict; `none` runs only the races [default: all]
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    faults: Vec<String>,
+    /// Fail if a race causes one of these errors, as in deadlock,1062; `error` is any
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = Forbidden::parse)]
+    forbid: Vec<Forbidden>,
     /// A shell command for a worker or a server, which the sweep starts, kills and restarts
     #[arg(long, value_name = "COMMAND")]
     worker: Vec<String>,
@@ -49,14 +61,14 @@ pub struct SweepArgs {
     like: Option<Like>,
     /// Try only this case, as a finding names it
     #[arg(long, value_name = "CASE")]
-    case: Vec<Case>,
+    case: Vec<CaseName>,
     /// Also try the cases that can hardly differ from others
     #[arg(long)]
     all: bool,
     /// Also give error 1213 to a plain INSERT outside a transaction, which Galera repeats by itself
     #[arg(long)]
     autocommit_conflicts: bool,
-    /// Also let the reads at $PLAIT_SQL_READER lag behind a commit
+    /// Also let the reads at $PLAIT_SQL_READER lag behind a commit; with --like galera, those of any other connection
     #[arg(long)]
     stale_reads: bool,
     /// Also let a commit land after its connection is lost and the retry has begun
@@ -94,6 +106,32 @@ pub struct SweepArgs {
     no_values: bool,
 }
 
+/// Reads the items of `--faults`. `None` is all.
+fn chosen_faults(words: &[String]) -> Res<Option<Vec<Failure>>> {
+    let known = |word: &String| {
+        Failure::SWEPT.into_iter().find(|it| it.word() == word).ok_or_else(|| {
+            let why = format!(
+                "--faults takes `none` or `all` alone, or some of {}",
+                Failure::SWEPT.map(Failure::word).join(", ")
+            );
+            Fail::usage(format!("a sweep has no fault '{word}'"), why)
+                .next("for example: --faults answer-lost,conflict")
+        })
+    };
+    match words {
+        [] => Ok(None),
+        [only] if only == "all" => Ok(None),
+        [only] if only == "none" => Ok(Some(Vec::new())),
+        _ => words.iter().map(known).collect::<Res<_>>().map(Some),
+    }
+}
+
+/// The two columns of a race, set off from the rows around them.
+fn table(table: &str) -> String {
+    let lines: String = table.lines().map(|line| format!("\n  {line}")).collect();
+    if lines.is_empty() { lines } else { format!("\n{lines}\n") }
+}
+
 fn row(name: &str, value: &str) -> String {
     format!("\n  {name:<15}{value}")
 }
@@ -115,6 +153,7 @@ fn listed(name: &str, heading: &str, cases: &[String]) -> String {
 fn to_review(say: &Say, group: &Group) -> String {
     let cases = counted(group.cases.len() as u64, "case");
     let mut text = say.strong(&format!("To review: {}.", group.effect));
+    text += &table(&group.table);
     text.extend((!group.cause.is_empty()).then(|| row("cause", &group.cause)));
     text.extend(group.failure.iter().map(|failure| row(&cases, &format!("such as if {failure}"))));
     text.extend((!group.advice.is_empty()).then(|| row("advice", &group.advice)));
@@ -126,8 +165,17 @@ fn finding(say: &Say, number: usize, finding: &Finding, file: &str) -> String {
     let title = format!("{number}. If {}, {}.", finding.failure, finding.outcome);
     let alike = counted(finding.cases.len() as u64 - 1, "more case");
     let rows = [
+        Some(table(&finding.table)),
         (!finding.effect.is_empty()).then(|| row("effect", &measures(&finding.effect))),
-        Some(row("application", &finding.reaction)),
+        Some(
+            finding
+                .rows
+                .iter()
+                .enumerate()
+                .map(|(at, run)| row(if at == 0 { "rows" } else { "" }, run))
+                .collect(),
+        ),
+        (!finding.reaction.is_empty()).then(|| row("application", &finding.reaction)),
         (!finding.remedy.is_empty()).then(|| row("remedy", finding.remedy)),
         (finding.cases.len() > 1).then(|| row("alike", &alike)),
         Some(row("repeat it", &finding.repeat)),
@@ -153,6 +201,18 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
         "{tried} tried, {harmful} of them harmful; {left_out} left out, {not_reached} not reached, {not_tried} not tried"
     );
     text += &row("cases", &cases);
+    for (at, RaceError { error, races, example }) in swept.errors.iter().enumerate() {
+        let name = if error == "deadlock" { "a deadlock".to_owned() } else { format!("error {error}") };
+        let advice = if options.forbid.is_empty() {
+            format!("; --forbid {error} makes that a finding")
+        } else {
+            String::new()
+        };
+        text += &row(
+            if at == 0 { "errors" } else { "" },
+            &format!("{name} in {}: {example}{advice}", counted(*races, "race")),
+        );
+    }
     text.extend((!swept.usual.is_empty()).then(|| row("usual effect", &measures(&swept.usual))));
     text.extend((!swept.varying.is_empty()).then(|| row("varying", &measures(&swept.varying))));
 
@@ -186,7 +246,18 @@ fn text(say: &Say, swept: &Swept, options: &Options) -> String {
 
 pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
     let line = args.words.iter().map(|word| quoted(word)).reduce(|line, word| line + " " + &word);
+    let (mut cases, mut races) = (Vec::new(), Vec::new());
+    for name in args.case {
+        match name {
+            CaseName::Fault(case) => cases.push(case),
+            CaseName::Race(race) => races.push(race),
+        }
+    }
+
     let options = Options {
+        rivals: args.rival,
+        forbid: args.forbid,
+        faults: chosen_faults(&args.faults)?,
         command: args.command.or(line),
         workers: args.worker,
         orders: args.orders,
@@ -194,7 +265,8 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         check_commands: args.check_command,
         before: args.before,
         settle: args.settle,
-        cases: args.case,
+        cases,
+        races,
         like: args.like,
         all: args.all,
         autocommit_conflicts: args.autocommit_conflicts,

@@ -83,10 +83,10 @@ fn parts(mut answer: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
     })
 }
 
-/// The number of values in an answer that are neither empty nor zero.
-fn yields(answer: &[u8]) -> u64 {
-    parts(answer).filter(|(kind, text)| b"$+:,=(".contains(kind) && !matches!(*text, b"" | b"0")).count()
-        as u64
+/// The number of values in an answer that are neither empty nor zero, nor among the names of the `streams` that were asked.
+fn yields(answer: &[u8], streams: &[&[u8]]) -> u64 {
+    let counts = |text: &[u8]| !matches!(text, b"" | b"0") && !streams.contains(&text);
+    parts(answer).filter(|(kind, text)| b"$+:,=(".contains(kind) && counts(text)).count() as u64
 }
 
 /// The beginning of the answer to a `command`.
@@ -247,7 +247,8 @@ impl Tap<'_> {
         let answered = Answered {
             commits: self.learn(&name, kind, words, &answer),
             outcome: outcome(&answer),
-            yields: yields(&answer),
+            is_deadlock: false,
+            yields: yields(&answer, if name.starts_with("XREAD") { words } else { &[] }),
             is_open: self.multi.is_some(),
             bytes: &answer,
             returned: self.connection.keeps_answer(kind).then(|| returned(&text, &answer)),

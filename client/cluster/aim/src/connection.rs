@@ -1,9 +1,10 @@
 //! One tapped connection. It makes the failures that are the same in both protocols.
 
 use crate::link::{Ending, Link, Step};
-use crate::recorder::{Order, Place};
+use crate::recorder::{Order, Place, Recorder};
 use crate::request::{Change, Client, Failure, Kind, Outcome, Request, Service};
 use crate::taps::{Fired, LATE_BY, Taps};
+use crate::turns::Rota;
 use std::pin::Pin;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
@@ -32,6 +33,7 @@ pub struct Origin {
 #[derive(Default)]
 pub(crate) struct Answered<'a> {
     pub outcome: Outcome,
+    pub is_deadlock: bool,
     pub commits: bool,
     pub yields: u64,
     /// True if the request's transaction goes on.
@@ -53,7 +55,7 @@ struct Transaction {
 pub struct Connection<'a> {
     pub(crate) taps: &'a Taps,
     pub(crate) origin: Origin,
-    number: u64,
+    pub(crate) number: u64,
     tell: Teller<'a>,
     /// The request without an answer, and its place in the sweep's record.
     pending: Option<(Request, Option<Place>)>,
@@ -178,6 +180,28 @@ impl<'a> Connection<'a> {
         }
     }
 
+    /// Waits until the pending request's operation has its turn again, if it `gives_way` now.
+    /// Returns that request then, and the time of its run.
+    async fn park(&mut self, gives_way: fn(&mut Rota, &Request) -> bool) -> Option<(&mut Request, Duration)> {
+        let (request, place) = self.pending.as_mut()?;
+        let (taps, number, side, (run, _)) = (self.taps, self.number, request.side.at(), (*place)?);
+        taps.in_sweep(|sweep| {
+            let rota = sweep.rota.as_mut().filter(|_| sweep.run == run)?;
+            gives_way(rota, request).then(|| rota.parked[side] = true)?;
+            sweep.waiting.remove(&number);
+            Some(())
+        })??;
+
+        let is_parked =
+            |sweep: &mut Recorder| sweep.run == run && sweep.rota.as_ref().is_some_and(|it| it.parked[side]);
+        taps.until(|| taps.in_sweep(is_parked) != Some(true)).await;
+        let now = taps.in_sweep(|sweep| {
+            sweep.waiting.insert(number, Instant::now());
+            sweep.began.elapsed()
+        })?;
+        Some((request, now))
+    }
+
     /// Lets a late commit land before this request, if that writes or locks.
     async fn await_late_commit(&self, request: &Request) {
         let is_pending = || self.taps.in_sweep(|sweep| sweep.late_commit).flatten().is_some();
@@ -213,6 +237,14 @@ impl<'a> Connection<'a> {
 
         let failure = request.failure;
         self.pending = Some((request, place.flatten()));
+        if let Some((request, now)) = self.park(Rota::stops).await {
+            request.sent = now;
+        }
+        if let Some(hold) = self.fired.take_if(|fired| fired.failure == Failure::Hold) {
+            (self.tell)(hold.clone()).await;
+            self.taps.until_released(&hold.id).await;
+        }
+
         match failure {
             Some(Failure::RequestLost) => return Err(Ending::Closed),
             Some(Failure::Outage) => self.begin_outage(),
@@ -227,7 +259,7 @@ impl<'a> Connection<'a> {
                 self.is_read_only = true;
                 self.taps.in_sweep(|sweep| sweep.read_only_up_to = self.taps.connections.get());
             }
-            Some(Failure::WriteLost) => self.hold(Failure::WriteLost).await,
+            Some(held @ (Failure::WriteLost | Failure::CacheRestart)) => self.hold(held).await,
             Some(race) if race.is_race() => {
                 self.hold(race).await;
                 let has_left = link.client_leaves_within(Duration::ZERO).await;
@@ -279,6 +311,7 @@ impl<'a> Connection<'a> {
 
         (request.outcome, request.commits) = (answer.outcome.clone(), answer.commits);
         request.returned.clone_from(&answer.returned);
+        request.is_deadlock = answer.is_deadlock;
         (request.yields, request.has_follower) = (answer.yields.min(YIELDS_MAX) as u8, has_follower);
         let place = self.taps.in_sweep(|sweep| sweep.answered(&mut request, place, answer.bytes)).flatten();
         self.follow_transaction(&request, place, answer.is_open);
@@ -309,6 +342,10 @@ impl<'a> Connection<'a> {
             && self.taps.in_sweep(|sweep| sweep.plan.finds_pipelines) == Some(true)
         {
             link.await_follower(FOLLOWER_MAX).await;
+        }
+
+        if let Some((request, _)) = self.park(|rota, request| rota.turns.turn != request.side).await {
+            request.was_blocked = true;
         }
 
         let (failure, place) = self.note_answer(&answer, !link.from_client.rest().is_empty()).await;

@@ -15,6 +15,7 @@ mod request;
 mod shape;
 pub mod sql;
 mod taps;
+mod turns;
 mod upstream;
 mod values;
 
@@ -26,4 +27,5 @@ pub use recorder::{Look, Order, Plan, REQUESTS_MAX, Record, Settings};
 pub use request::{Branch, Case, Change, Client, Failure, Kind, Outcome, Request, Service};
 pub use shape::{cache_key, is_one_step, plain};
 pub use taps::{Aim, Fired, LATE_BY, Taps};
+pub use turns::{Point, Side, Turns};
 pub use values::shown_value;

@@ -37,6 +37,8 @@ pub struct Naming {
     pub tells_clients_apart: bool,
     /// The stored functions, and the views that call them, in upper case.
     pub functions: BTreeSet<String>,
+    /// The tables and views that each statement is searched for, in lower case.
+    pub tables: BTreeSet<String>,
 }
 
 /// The numbers of the orders that `bytes` name. A name is the sweep's `mark`, a number and an `x`, in any case.
@@ -120,6 +122,15 @@ impl Naming {
         let mut write = write.clone();
         self.identify(&mut write, None);
         write.key
+    }
+
+    pub(crate) fn tables_in(&self, sql: &str) -> Vec<String> {
+        let sql = sql.to_lowercase();
+        let is_in_name = |c: char| c.is_alphanumeric() || c == '_';
+        let is_whole = |(at, name): (usize, &str)| {
+            !sql[..at].ends_with(is_in_name) && !sql[at + name.len()..].starts_with(is_in_name)
+        };
+        self.tables.iter().filter(|table| sql.match_indices(table.as_str()).any(is_whole)).cloned().collect()
     }
 
     /// A key of the cache without its values.

@@ -2,6 +2,7 @@
 
 use crate::naming::{Naming, orders_in};
 use crate::request::{Case, Client, Kind, Outcome, Request, Service};
+use crate::turns::{Rota, Side, Turns};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +12,7 @@ use tokio::time::Instant;
 pub const REQUESTS_MAX: usize = 20_000;
 
 /// What holds for a whole sweep.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settings {
     /// The statement that each SQL session begins with.
     pub setup: String,
@@ -27,6 +28,8 @@ pub struct Settings {
     /// True if the replica lags for longer than a fixed pause or a few retries last.
     #[serde(default)]
     pub lags_long: bool,
+    /// True if a read can be stale at any port, and not only at that for readers.
+    pub lags_everywhere: bool,
     /// True if both orders of a race use one node. The second then has the higher ids, and commits them first.
     #[serde(default)]
     pub races_on_one_node: bool,
@@ -45,6 +48,7 @@ pub struct Plan {
     pub orders: Vec<u64>,
     /// Delays each answer of the cache a little, to see whether the client waits for it.
     pub finds_pipelines: bool,
+    pub turns: Option<Turns>,
 }
 
 /// A sweep's request to the doors. Each is answered with a [`Look`].
@@ -58,6 +62,8 @@ pub enum Order {
     Learn(Naming),
     /// Lets the request that is held go on, or ends an outage.
     Release,
+    /// Lets this operation go on.
+    Turn(Side),
     /// Closes all connections of the cache. One that is held gets its answer first.
     FailOver,
     /// Lets the connections write again that a case has made read-only, and closes those that wait in silence.
@@ -74,6 +80,8 @@ pub struct Look {
     pub idle: Duration,
     /// True while a request waits for [`Order::Release`].
     pub is_held: bool,
+    /// True for each side that waits for [`Order::Turn`].
+    pub parked: [bool; 2],
     /// The number of connections that the sweep's beginning has closed.
     pub closed: usize,
     /// The numbers of the open connections.
@@ -101,6 +109,7 @@ pub(crate) struct Recorder {
     pub plan: Plan,
     pub record: Record,
     pub run: u64,
+    pub rota: Option<Rota>,
     /// True while the first run of a race is held.
     pub is_racing: bool,
     /// True from a write that is to be lost until the failover. No other client of the cache may learn of it.
@@ -119,10 +128,10 @@ pub(crate) struct Recorder {
     pub look: Look,
     /// The connections whose request has no answer yet, each with the time at which it came.
     pub waiting: BTreeMap<u64, Instant>,
-    began: Instant,
+    pub began: Instant,
     last_active: Instant,
-    /// How often each key has come in this run.
-    counts: BTreeMap<u32, u32>,
+    /// How often each key has come in this run, from each side.
+    counts: BTreeMap<(Side, u32), u32>,
     /// The orders of all cases so far, and those that were placed twice.
     faulted: BTreeSet<u64>,
 }
@@ -135,6 +144,7 @@ impl Recorder {
             plan: Plan::default(),
             record: Record::default(),
             run: 0,
+            rota: None,
             is_racing: false,
             is_losing_write: false,
             late_commit: None,
@@ -168,6 +178,10 @@ impl Recorder {
                 (self.look.is_held, self.is_racing, self.last_active) = (false, false, Instant::now());
                 self.away = None;
             }
+            Order::Turn(side) => {
+                self.rota.iter_mut().for_each(|rota| rota.give_turn(side));
+                self.last_active = Instant::now();
+            }
             Order::FailOver => {
                 self.failovers[Service::Cache as usize] += 1;
                 self.is_losing_write = false;
@@ -177,6 +191,7 @@ impl Recorder {
                 let is_repeat = matches!(plan.orders[..], [first, second] if first == second);
                 self.faulted.extend(plan.orders.iter().filter(|_| plan.case.is_some() || is_repeat));
                 (self.run, self.began, self.plan) = (self.run + 1, Instant::now(), plan);
+                self.rota = self.plan.turns.take().map(Rota::new);
                 (self.look.is_held, self.is_racing) = (false, false);
                 self.is_losing_write = false;
                 self.away = None;
@@ -188,6 +203,7 @@ impl Recorder {
             requests: self.record.requests.len(),
             waiting: self.waiting.values().min().map(Instant::elapsed),
             idle: self.last_active.elapsed(),
+            parked: self.rota.as_ref().map(|rota| rota.parked).unwrap_or_default(),
             ..self.look.clone()
         };
         (look, record)
@@ -202,7 +218,7 @@ impl Recorder {
     /// Gives the request the run's failure, if it is the one and the failure `may_begin` now.
     fn choose(&mut self, request: &mut Request, may_begin: impl Fn(&Case) -> bool) {
         // The poll that gets a run's work may have been sent before the run. Then the next one fails.
-        let nth = self.counts.get(&request.key).unwrap_or(&0) + 1;
+        let nth = self.counts.get(&(request.side, request.key)).unwrap_or(&0) + 1;
         let is_due = |case: &mut Case| case.key == request.key && case.nth <= nth && may_begin(case);
         if !request.is_delayed {
             request.failure = self.plan.case.take_if(is_due).map(|case| case.failure);
@@ -217,7 +233,9 @@ impl Recorder {
             return None;
         }
 
-        let count = self.counts.entry(request.key).or_default();
+        request.side = self.rota.as_ref().map(|rota| rota.turns.turn).unwrap_or_default();
+        request.sent = self.began.elapsed();
+        let count = self.counts.entry((request.side, request.key)).or_default();
         *count += u32::from(!request.is_delayed);
         (request.nth, request.is_of_second_run, request.at) = (*count, self.is_racing, self.began.elapsed());
         self.record.requests.push(request.clone());
@@ -262,14 +280,16 @@ impl Recorder {
         }
 
         request.at = self.began.elapsed();
-        request.was_blocked = request.is_of_second_run && !self.is_racing;
+        request.was_blocked |= request.is_of_second_run && !self.is_racing;
         *self.at(place?)? = request.clone();
         if request.kind != Kind::Setup {
             self.last_active = Instant::now();
         }
         // The driver now sends the script's text, and that is the same request.
         if matches!(&request.outcome, Outcome::Error(word) if word == "NOSCRIPT") {
-            self.counts.entry(request.key).and_modify(|count| *count = count.saturating_sub(1));
+            self.counts
+                .entry((request.side, request.key))
+                .and_modify(|count| *count = count.saturating_sub(1));
         }
         place
     }

@@ -1,5 +1,6 @@
 //! A request as a tap sees it, and the failures that production can give it.
 
+use crate::turns::Side;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
@@ -73,10 +74,14 @@ pub enum Failure {
     Dropped,
     /// The open connections of its service get no more answers, and stay open. New ones work.
     Silent,
+    /// The request is lost, and the cache comes back without the keys that workers have set up at their start.
+    CacheRestart,
+    /// The request waits until its fault is healed. A sweep does not use this.
+    Hold,
 }
 
 impl Failure {
-    pub const SWEPT: [Failure; 20] = [
+    pub const SWEPT: [Failure; 21] = [
         Failure::RequestLost,
         Failure::AnswerLost,
         Failure::Conflict,
@@ -97,6 +102,7 @@ impl Failure {
         Failure::DoubleClick,
         Failure::Dropped,
         Failure::Silent,
+        Failure::CacheRestart,
     ];
 
     pub fn is_race(self) -> bool {
@@ -147,6 +153,8 @@ impl Failure {
             Failure::DoubleClick => "double-click",
             Failure::Dropped => "dropped",
             Failure::Silent => "silent",
+            Failure::CacheRestart => "cache-restart",
+            Failure::Hold => "hold",
         }
     }
 }
@@ -222,6 +230,8 @@ pub struct Request {
     /// The tables or keys that it writes, and the number of the cache's database.
     pub targets: Vec<String>,
     pub database: u32,
+    /// Those of [`Naming::tables`](crate::Naming::tables) that a statement names.
+    pub tables: Vec<String>,
     /// True if it belongs to a transaction that has written or locked a row, with this request at the latest.
     pub may_conflict: bool,
     /// True if a server outside the majority, or a deposed primary, would refuse it.
@@ -243,6 +253,7 @@ pub struct Request {
     pub is_delayed: bool,
 
     pub outcome: Outcome,
+    pub is_deadlock: bool,
     /// True if it has made writes permanent.
     pub commits: bool,
     /// True if it is a write that has changed something, or a message, and was committed.
@@ -255,11 +266,14 @@ pub struct Request {
     pub has_follower: bool,
     /// True if the client has not waited for a late answer, or for the end of a race.
     pub has_timed_out: bool,
-    /// True if it is of the second run of a race, and was answered only after the first had gone on.
+    /// True if it is a request of a race, and was answered only after the other operation had gone on.
     #[serde(default)]
     pub was_blocked: bool,
     /// The time from the beginning of its run to its answer.
     pub at: Duration,
+    /// Its operation, and the time at which it went to the server, if two operations take turns.
+    pub side: Side,
+    pub sent: Duration,
     /// The failure that it was given.
     pub failure: Option<Failure>,
     /// True if it came while the first run of a race stood still.

@@ -16,6 +16,7 @@ use crate::shape;
 use plait_proto::tls::TlsAcceptor;
 use plait_wire::mysql::flag::{cap, com};
 use plait_wire::mysql::follow::{self, Following, HEADER_BYTES, Terms, Turn};
+use plait_words::forbidden::is_deadlock;
 use prepared::{BULK_EXECUTE, Prepared};
 use session::Session;
 use tokio::net::TcpStream;
@@ -217,7 +218,7 @@ impl Tap<'_> {
         }
         let login = &packet[HEADER_BYTES..];
         let terms = Terms::of_login(login).ok_or(Ending::Unread(Some("it insists on TLS or compression")))?;
-        if self.connection.origin.is_for_reader {
+        if self.may_lag() {
             self.connection.taps.lag.note_login(login);
         }
         self.pass_packet().await?;
@@ -248,6 +249,7 @@ impl Tap<'_> {
         let is_function =
             |name: &str| self.connection.taps.in_sweep(|it| it.naming.functions.contains(name)) == Some(true);
         let (mut request, locks) = shape::of_statement(&text, &is_function);
+        request.tables = self.connection.taps.in_sweep(|it| it.naming.tables_in(&text)).unwrap_or_default();
         request.is_prepared = command[HEADER_BYTES] != com::QUERY;
         (!text.contains(PROBE_TABLE)).then_some((request, locks, text))
     }
@@ -344,6 +346,8 @@ impl Tap<'_> {
             None => self.ask(terms, &command, is_lost).await?,
         };
         let mut answered = self.session.learn(&request, locks, &answer);
+        answered.is_deadlock =
+            answer.error == Some(CONFLICT.0) && is_deadlock(&String::from_utf8_lossy(&self.out));
         if self.connection.keeps_answer(request.kind) {
             answered.returned = rows::returned(&self.out, answer.rows, request.is_prepared);
         }

@@ -3,9 +3,10 @@
 use crate::recorder::{Look, Order, Record, Recorder, Settings};
 use crate::request::{Failure, Kind, Request, Service};
 use crate::sql::Lag;
+use crate::turns::Side;
 use serde::{Deserialize, Serialize};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -60,7 +61,9 @@ pub struct Taps {
     sweep: RefCell<Option<Recorder>>,
     /// Each with its fault's id, and the number of requests that have counted for it.
     aims: RefCell<Vec<(String, Aim, u32)>>,
-    /// Wakes the connections that wait for an order of the sweep.
+    /// The ids of the faults that hold a request now.
+    holds: RefCell<BTreeSet<String>>,
+    /// Wakes the connections that wait for an order of the sweep, or for the end of a hold.
     changed: watch::Sender<()>,
     pub(crate) connections: Cell<u64>,
     pub(crate) lag: Lag,
@@ -80,7 +83,11 @@ impl Taps {
 
     /// True while the second run of a race passes, if it should get another node.
     pub fn is_racing(&self) -> bool {
-        self.in_sweep(|sweep| sweep.is_racing && !sweep.settings.races_on_one_node).unwrap_or_default()
+        let is_apart = |sweep: &mut Recorder| match &sweep.rota {
+            Some(rota) => rota.turns.is_apart && rota.turns.turn == Side::Rival,
+            None => sweep.is_racing && !sweep.settings.races_on_one_node,
+        };
+        self.in_sweep(is_apart).unwrap_or_default()
     }
 
     /// True during an outage of this service.
@@ -103,6 +110,12 @@ impl Taps {
 
     pub fn heal(&self, id: &str) {
         self.aims.borrow_mut().retain(|(own, ..)| own != id);
+        self.holds.borrow_mut().remove(id);
+        self.wake();
+    }
+
+    pub(crate) async fn until_released(&self, id: &str) {
+        self.until(|| !self.holds.borrow().contains(id)).await;
     }
 
     /// `closed` counts the connections that the caller closes.
@@ -146,6 +159,7 @@ impl Taps {
 
         let due = aims.iter().position(|(_, aim, seen)| *seen >= aim.nth && aim.counts(request, text))?;
         let (id, aim, _) = aims.remove(due);
+        self.holds.borrow_mut().extend((aim.failure == Failure::Hold).then(|| id.clone()));
         Some(Fired { id, failure: aim.failure, shape: request.shape.clone() })
     }
 }

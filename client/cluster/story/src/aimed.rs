@@ -16,6 +16,7 @@ fn fate(failure: &str) -> &'static str {
         "refused" => "was refused, and so were all later requests of its connection",
         "read-only" => "got error 1290, and so did all later writes of its connection",
         "lock-timeout" => "got error 1205, and its transaction stayed open",
+        "hold" => "was held at the proxy until the fault was healed, and its client had to wait",
         "kill" => "was done and answered, and then its node was killed",
         "kill-before-reply" => "was done, and its node was killed before the client was told",
         _ => "was made to fail",

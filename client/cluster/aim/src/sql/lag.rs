@@ -8,6 +8,7 @@ use plait_wire::mysql::auth::scramble;
 use plait_wire::mysql::flag::{cap, com};
 use plait_wire::mysql::follow::{self, Following, HEADER_BYTES, Terms, Turn};
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::rc::Rc;
 use std::time::Duration;
@@ -29,9 +30,11 @@ const NO_LAG: &str = "its reads could not be made stale";
 
 #[derive(Default)]
 pub(crate) struct Lag {
-    /// The beginning of the newest login at the port for readers.
+    /// The beginning of the newest login of a connection that can lag.
     login_head: Cell<Option<[u8; LOGIN_HEAD_BYTES]>>,
     replica: RefCell<Option<Rc<Mutex<Replica>>>>,
+    /// The connections that have written or locked since then. Their node has the commit, because all apply in one order.
+    writers: RefCell<BTreeSet<u64>>,
 }
 
 impl Lag {
@@ -158,8 +161,14 @@ fn waits_for_replica<'a>(statements: impl DoubleEndedIterator<Item = &'a str>) -
 }
 
 impl Tap<'_> {
+    pub(super) fn may_lag(&self) -> bool {
+        self.connection.origin.is_for_reader
+            || self.connection.taps.in_sweep(|sweep| sweep.settings.lags_everywhere) == Some(true)
+    }
+
     pub(super) async fn begin_lag(&mut self) {
         let taps = self.connection.taps;
+        taps.lag.writers.replace([self.connection.number].into());
         let open = async {
             let login = taps.in_sweep(|sweep| sweep.settings.login.clone())?;
             Replica::open(self.link.node_address()?, &taps.lag.login_head.get()?, &login).await
@@ -178,9 +187,15 @@ impl Tap<'_> {
         request: &Request,
         text: &str,
     ) -> Step<Option<Following>> {
-        if !self.connection.origin.is_for_reader {
+        if !self.may_lag() {
             return Ok(None);
         }
+        let (number, lag) = (self.connection.number, &self.connection.taps.lag);
+        if request.kind > Kind::Read || request.may_conflict {
+            lag.writers.borrow_mut().insert(number);
+        }
+        let is_writer = !self.connection.origin.is_for_reader && lag.writers.borrow().contains(&number);
+
         if request.ends_transaction || request.kind == Kind::Rollback || !self.session.is_in_transaction() {
             self.session.has_stale_snapshot = false;
         }
@@ -193,7 +208,9 @@ impl Tap<'_> {
 
         let waits = waits_for_replica(settings.iter().map(String::as_str).chain([text]));
         let replica = self.connection.taps.lag.replica.borrow().clone();
-        let Some(replica) = replica.filter(|_| request.kind == Kind::Read && !waits) else { return Ok(None) };
+        let Some(replica) = replica.filter(|_| request.kind == Kind::Read && !waits && !is_writer) else {
+            return Ok(None);
+        };
         let mut replica = replica.lock().await;
         let is_long = self.connection.taps.in_sweep(|sweep| sweep.settings.lags_long) == Some(true);
         if !replica.lags(is_long) && !self.session.has_stale_snapshot {

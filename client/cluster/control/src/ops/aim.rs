@@ -1,12 +1,12 @@
-//! Aims a fault at one request, and finds out whether it has hit.
+//! Aims a fault at one request, and finds out whether it has hit. Also lists the requests to aim at.
 
-use crate::aim::{Aim, Failure, Service};
+use crate::aim::{Aim, Failure, Kind, REQUESTS_MAX, Service, Settings};
 use crate::context::Context;
 use crate::events::{self, Event};
 use crate::fail::{Code, Fail, Res};
 use crate::ports::Block;
 use crate::service::resp;
-use crate::supervise::talk::{self, Ask, Done};
+use crate::supervise::talk::{self, Ask, Done, Doors};
 use crate::text::quoted;
 use plait_library::resp::Answer;
 use plait_proto::doors;
@@ -79,8 +79,8 @@ pub struct Hit {
     pub request: String,
 }
 
-/// Fails unless the aimed fault `id`, or the newest one, has hit. It waits only if the context has a timeout.
-pub async fn hit(ctx: &Context, id: Option<&str>) -> Res<Hit> {
+/// Fails unless the aimed fault `id`, or the newest one, has hit. It waits for `patience`, or the context's timeout.
+pub async fn hit(ctx: &Context, id: Option<&str>, patience: Duration) -> Res<Hit> {
     let is_meant = |event: &Event| {
         event.name == "fault_made"
             && event.fact("fault").starts_with("aim ")
@@ -108,5 +108,59 @@ pub async fn hit(ctx: &Context, id: Option<&str>) -> Res<Hit> {
             None => return Err(missed("it was healed before such a request came").next("aim again")),
         })
     };
-    ctx.until(ctx.patience(Duration::ZERO), look).await?
+    ctx.until(ctx.patience(patience), look).await?
+}
+
+/// Ends the hold `id`, or all holds, and returns their ids.
+pub async fn release(ctx: &Context, id: Option<&str>) -> Res<Vec<String>> {
+    let mut holds = talk::view(&ctx.place).await?.faults;
+    holds.retain(|fault| fault.text.starts_with("aim hold") && id.is_none_or(|id| fault.id == id));
+    if holds.is_empty() {
+        let what = id.map_or("there is no hold".to_owned(), |id| format!("there is no hold '{id}'"));
+        return Err(
+            Fail::state(what, "none was aimed, or it is released").next(ctx.command("aim hold COMMIT"))
+        );
+    }
+
+    for hold in &holds {
+        talk::deed(&ctx.place, &Ask::Heal { id: Some(hold.id.clone()) }, ANSWER_MAX).await?;
+    }
+    Ok(holds.into_iter().map(|hold| hold.id).collect())
+}
+
+/// A request that has passed a proxy.
+#[derive(Debug, serde::Serialize)]
+pub struct Listed {
+    pub service: Service,
+    /// The value of `--nth` that hits it, in an aim without a text.
+    pub nth: u32,
+    pub kind: Kind,
+    /// Its text without values.
+    pub request: String,
+}
+
+/// Lists the requests that pass the proxies while `work` runs, except those that only set a connection up.
+pub async fn list<T>(ctx: &Context, work: impl Future<Output = Res<T>>) -> Res<(Vec<Listed>, T)> {
+    let settings = Settings { setup: "DO 0".to_owned(), mark: "no order".to_owned(), ..Settings::default() };
+    let mut doors = Doors::direct(&ctx.place, settings).await?;
+    let outcome = work.await?;
+
+    let requests = doors.read().await?.requests;
+    if requests.len() >= REQUESTS_MAX {
+        let why = format!("a list has fewer than {REQUESTS_MAX}");
+        return Err(Fail::usage("there were too many requests", why).next("list a smaller operation"));
+    }
+
+    let (mut listed, mut counts) = (Vec::new(), [0; 2]);
+    for request in requests.into_iter().filter(|request| request.kind != Kind::Setup) {
+        let nth = &mut counts[request.service as usize];
+        *nth += 1;
+        listed.push(Listed {
+            service: request.service,
+            nth: *nth,
+            kind: request.kind,
+            request: request.shape,
+        });
+    }
+    Ok((listed, outcome))
 }

@@ -6,7 +6,7 @@ use crate::fail::{Fail, Res};
 use crate::slot::Slot;
 use crate::task::spawn_local;
 use crate::{home, ports};
-use plait_aim::{Aim, Fired, Order, Service, Settings, Taps};
+use plait_aim::{Aim, Failure, Fired, Order, Service, Settings, Taps};
 use plait_library::LinkRule;
 use plait_proto::doors;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -80,9 +80,13 @@ impl Supervisor {
         Ok(Answer::Done(done))
     }
 
-    /// Ends a fault that has met its request on this node.
+    /// Ends a fault that has met its request on this node. A hold stays until it is healed.
     pub(super) async fn fire(self, fired: Fired, slot: Slot) {
         self.event("aim_fired", None, vec![("id", fired.id.clone()), ("request", fired.shape)]);
+        if fired.failure == Failure::Hold {
+            return;
+        }
+
         // The end of the node may end the caller.
         let rest = spawn_local(async move {
             let mut asks = vec![Ask::Heal { id: Some(fired.id) }];

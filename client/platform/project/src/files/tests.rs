@@ -2,7 +2,6 @@
 
 use super::{Files, read};
 use plait_control::fail::Res;
-use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 const APP: &str = ".magento.app.yaml";
 const ROUTES: &str = ".magento/routes.yaml";
@@ -10,7 +9,6 @@ const BEGIN: &str = "name: shop\ntype: php:8.10\n";
 
 /// Reads a project with these files. A text that begins with `->` makes a symbolic link.
 fn project(files: &[(&str, &[u8])]) -> Res<Files> {
-    static NUMBER: AtomicU32 = AtomicU32::new(0);
     let scratch = tempfile::tempdir().unwrap();
     let outer = scratch.path().join("project");
     for (path, bytes) in [("../outside.yaml", &b"a: b"[..]), (APP, BEGIN.as_bytes())].iter().chain(files) {
@@ -21,8 +19,7 @@ fn project(files: &[(&str, &[u8])]) -> Res<Files> {
             None => std::fs::write(path, bytes).expect("a file"),
         }
     }
-    let files = read(&outer.join("project"));
-    files
+    read(&outer.join("project"))
 }
 
 fn app(rest: &str) -> Res<Files> {
