@@ -25,6 +25,7 @@ use plait_control::aim::{Kind, Request, Side, Turns};
 use plait_control::context::Step;
 use plait_control::fail::Res;
 use plait_control::like::Like;
+use plait_control::text::counted;
 use points::{Footprint, Schema};
 use serde::Serialize;
 use serial::{References, Serial};
@@ -167,16 +168,12 @@ impl Raced {
         race: Race,
         rank: usize,
     ) {
-        let (fate, why) = match race.to_string() {
-            _ if self.entries.iter().any(|it| it.race == race) => return,
-            name if !options.names_cases() && subject.accepted.leaves_out("case", &name) => {
-                (Fate::LeftOut, IS_KNOWN)
-            }
-            _ => (Fate::OutOfTime, "the time limit came first"),
-        };
+        let is_known = !options.names_cases() && subject.accepted.leaves_out("case", &race.to_string());
+        let (fate, why) =
+            if is_known { (Fate::LeftOut, IS_KNOWN) } else { (Fate::OutOfTime, "the time limit came first") };
 
         // In this order, the races that a limit leaves out are spread over all requests.
-        let rank = (rank, self.entries.iter().filter(|it| it.pair == at).count().reverse_bits());
+        let rank = (rank, self.entries.len().reverse_bits());
         let (said, took) = (pair.clause(race, None), Duration::ZERO);
         self.entries.push(Entry { race, said, fate, why: why.to_owned(), took, pair: at, rank });
     }
@@ -467,10 +464,7 @@ impl Runner<'_> {
             raced.varying.extend(references.checker.varying());
             raced.unexplained.extend(references.checker.unexplained());
         }
-        step.gives(&plait_control::text::counted(
-            raced.entries.iter().filter(|it| !it.took.is_zero()).count() as u64,
-            "race",
-        ));
+        step.gives(&counted(raced.entries.iter().filter(|it| !it.took.is_zero()).count() as u64, "race"));
         Ok(())
     }
 }

@@ -1,7 +1,9 @@
 //! One run of two operations that take turns. The doors park an operation, and this gives the turn to the other.
 
 use super::Pair;
+use crate::bypass::Sockets;
 use crate::data::Reading;
+use crate::peers::Watch;
 use crate::proxy::LOOK_SOON;
 use crate::runs::{BEFORE_FAILS, Placed, Ran, Runner};
 use crate::shell::Exit;
@@ -54,7 +56,13 @@ struct Actor {
 
 impl Stage<'_> {
     /// Passes the turn on until both actors are done. Returns whether one has stalled, and whether the doors have become quiet.
-    async fn direct(&self, pair: &Pair, actors: &[Actor; 2], mut turn: Side) -> Res<(bool, bool)> {
+    async fn direct(
+        &self,
+        pair: &Pair,
+        actors: &[Actor; 2],
+        mut turn: Side,
+        is_race: bool,
+    ) -> Res<(bool, bool)> {
         let (mut has_stalled, mut is_quiet) = (false, true);
         let stall = 3 * pair.span + pair.quiet + SECOND_RUN_GRACE * self.scale;
         loop {
@@ -76,10 +84,10 @@ impl Stage<'_> {
                 if ended.is_some_and(|since| is_calm || since > QUIET_MAX + pair.quiet) {
                     is_quiet &= is_calm;
                     own.is_done.set(true);
-                } else if !can_other_run {
+                } else if !is_race || !can_other_run {
                     continue;
                 } else if !self.lock_waits.has_any(self.ctx, &look).await? {
-                    if pair.span.is_zero() || look.idle < stall {
+                    if look.idle < stall {
                         continue;
                     }
                     has_stalled = true;
@@ -130,9 +138,9 @@ impl Runner<'_> {
         if is_watched {
             self.gauge.survey(&self.naming).await?;
         }
-        let (before, first) = (self.gauge.now.clone(), turns.turn);
-        let sockets = is_watched.then(|| crate::bypass::Sockets::now(self.ctx)).transpose()?;
-        let watch = is_watched.then(crate::peers::Watch::begin);
+        let (before, first, is_race) = (self.gauge.now.clone(), turns.turn, turns.pauses != [None; 2]);
+        let sockets = is_watched.then(|| Sockets::now(self.ctx)).transpose()?;
+        let watch = is_watched.then(Watch::begin);
 
         let (stage, began) = (&self.stage, Instant::now());
         stage.proxy.begin(Plan { orders: numbers, turns: Some(turns), ..Plan::default() }).await?;
@@ -141,9 +149,12 @@ impl Runner<'_> {
         let act = |side: Side| {
             stage.act_in_turns(&actors[side.at()], &pair.lines[side.at()], side, orders[side.at()])
         };
-        let ((has_stalled, is_quiet), (), ()) =
-            tokio::try_join!(stage.direct(pair, &actors, first), act(Side::Command), act(Side::Rival))?;
-        self.connections.extend(watch.into_iter().flat_map(crate::peers::Watch::end));
+        let ((has_stalled, is_quiet), (), ()) = tokio::try_join!(
+            stage.direct(pair, &actors, first, is_race),
+            act(Side::Command),
+            act(Side::Rival)
+        )?;
+        self.connections.extend(watch.into_iter().flat_map(Watch::end));
 
         let whole = Placed { number: orders[0], exit: Exit::Done, copies: Default::default() };
         let mut ran = Ran { orders: vec![whole], is_quiet, sockets, took: began.elapsed(), ..Ran::default() };
