@@ -85,8 +85,8 @@ impl Loader<'_> {
         if bytes.len() > FILE_BYTES_MAX {
             return Err(at.wrong(format!("{shown} is larger than {}", text::bytes(FILE_BYTES_MAX as u64))));
         }
-        let text = text::decode(&bytes).map_err(|text::NotText { line, why }| {
-            At { file: shown.to_string().into(), line }.wrong(format!("it {why}; save it as UTF-8"))
+        let text = text::decode(&bytes).map_err(|why| {
+            At { file: shown.to_string().into(), line: why.line }.wrong(format!("{why}; save it as UTF-8"))
         })?;
         self.grow(at, bytes.len() / 4, 0)?;
         Ok((real, text))
