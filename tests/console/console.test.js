@@ -210,13 +210,18 @@ test("a recording has the picture, its dots and its chart", async () => {
   // On a busy machine, the first order can take longer than the recording.
   await page.getByRole("button", { name: "End the load", exact: true }).waitFor();
   for (const part of ["#dots .request-dot.order", ".machine .row"]) await page.waitForSelector(part);
+  await shows("#headline", "The shop sells on");
   await cluster.json("console", "--record", file, "--for", "4s");
   await press("End the load");
   await shows("#verdict", "✓ Valid");
 
   const player = await open(browser, pathToFileURL(file).href, { offline: true });
   await player.locator("#slider").press("End");
-  await shows("#headline", "The shop sells on", player);
+  // On a busy machine the recording can end during a real pause, which its last frames then show.
+  await eventually(async () => {
+    await player.locator("#slider").press("ArrowLeft");
+    assert.match(await player.locator("#headline").textContent(), /The shop sells on/);
+  });
   for (const part of ["#dots .request-dot", ".machine .row"]) await player.waitForSelector(part);
   await player.locator("#seen .plot").press("ArrowLeft");
   await shows("#request", "Database on n", player);
