@@ -176,8 +176,14 @@ fn a_definition_means_the_same_later_and_in_a_restored_backup() {
             ],
         ),
         (
-            "CREATE TABLE t (v VARCHAR(20000)) CHARSET latin1; ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4",
-            &[("SELECT data_type FROM information_schema.columns WHERE table_name = 't'", "mediumtext")],
+            "CREATE TABLE t (v VARCHAR(20000)) CHARSET latin1",
+            &[
+                ("ALTER TABLE t CONVERT TO CHARACTER SET utf8mb4", "error: Column length too big"),
+                (
+                    "SELECT character_maximum_length FROM information_schema.columns WHERE table_name = 't'",
+                    "20000",
+                ),
+            ],
         ),
         (
             "CREATE TABLE t (date TEXT, day INT, end INT, `null` INT DEFAULT 9, a DATE AS (CAST(date AS DATE) + INTERVAL day DAY), \
