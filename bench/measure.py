@@ -287,15 +287,30 @@ def swept(label: str, tables: str, arguments: list[str]) -> Row:
     return "sweep", label, {"seconds": took, "cases": counts["tried"], "harmful": counts["harmful"]}
 
 
-def sweep() -> Iterator[Row]:
-    """Sweeps the example checkout, and one job of Sidekiq with the defaults of both."""
-    example = TOP / "tests/examples/shell"
-    yield swept("the example checkout", (example / "tables.sql").read_text(), ["--", str(example / "checkout.sh")])
+def long_operation(step: int) -> str:
+    """Returns a command of 50 requests, which reads each of 25 tables and then adds to it."""
+    statements = "".join(f"SELECT n FROM t{table}; UPDATE t{table} SET n = n + {step};" for table in range(25))
+    return f'mariadb -h 127.0.0.1 -P "${{PLAIT_SQL#*:}}" -u plait -pplait shop -e {shlex.quote(statements)}'
 
+
+def sweep() -> Iterator[Row]:
+    """Sweeps the example checkout and one job of Sidekiq with the defaults of both, and races two long operations."""
+    example = TOP / "tests/examples/shell"
     job = Path(os.environ["PLAIT_HOME"], "job.rb")
     job.write_text(SIDEKIQ_JOB)
-    arguments = ["--worker", f"sidekiq -r {shlex.quote(str(job))}", "--", "ruby", str(job)]
-    yield swept("one job of Sidekiq", "CREATE TABLE orders (id SERIAL PRIMARY KEY, name TEXT)", arguments)
+    sidekiq = ["--worker", f"sidekiq -r {shlex.quote(str(job))}", "--", "ruby", str(job)]
+    orders = "CREATE TABLE orders (id SERIAL PRIMARY KEY, name TEXT)"
+
+    for label, tables, arguments, jobs in [
+        ("the example checkout", (example / "tables.sql").read_text(), ["--", str(example / "checkout.sh")], 2),
+        ("one job of Sidekiq", orders, sidekiq, 4),
+    ]:
+        yield swept(label, tables, arguments)
+        yield swept(f"{label}, `--jobs {jobs}`", tables, ["--jobs", str(jobs), *arguments])
+
+    counters = "".join(f"CREATE TABLE t{table} (id INT PRIMARY KEY, n INT) SELECT 1 id, 0 n;" for table in range(25))
+    pair = ["--reset", "--faults", "none", "--command", long_operation(1), "--rival", long_operation(2)]
+    yield swept("the races of two operations of 50 requests", counters, pair)
 
 
 def simulator() -> Iterator[Row]:

@@ -29,8 +29,11 @@ async function assertIdsInStepsOfThree(page, names) {
 }
 
 async function assertRequestShowsItsWay(page) {
-  await page.getByRole("button", { name: "Follow the newest request" }).click();
-  await page.locator("#request", { hasText: "acknowledged after" }).waitFor();
+  // The newest request may be one that has failed.
+  await eventually(async () => {
+    await page.getByRole("button", { name: "Follow the newest request" }).click();
+    assert.match(await page.textContent("#request"), /acknowledged after/);
+  });
   const hops = await page.locator("#request .hops li").allInnerTexts();
   for (const station of ["CDN", "Balancer", "Web server", "Cache", "Database", "Files"]) {
     assert.ok(hops.some((hop) => hop.startsWith(station) && /\d m?s/.test(hop)), `${station} is among ${hops}`);

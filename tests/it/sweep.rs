@@ -5,6 +5,7 @@ mod aim;
 mod consumers;
 mod drivers;
 mod frameworks;
+mod jobs;
 mod limits;
 mod long;
 mod owner;

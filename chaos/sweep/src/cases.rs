@@ -44,6 +44,8 @@ pub(crate) struct Tried {
     pub runs: Vec<Ran>,
     /// True if its order was stored, or stored again, after its run.
     pub is_late: bool,
+    /// True once the job with this list has begun it.
+    pub is_taken: bool,
     pub took: Duration,
 }
 
@@ -56,6 +58,7 @@ impl Tried {
             why: why.to_owned(),
             runs: Vec::new(),
             is_late: false,
+            is_taken: false,
             took: Duration::ZERO,
         }
     }

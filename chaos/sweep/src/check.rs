@@ -105,6 +105,16 @@ pub(crate) struct Checker {
 impl Checker {
     pub fn add(&mut self, reference: Effect) {
         self.references.push(reference);
+        self.learn();
+    }
+
+    /// Adds the references of another checker.
+    pub fn adopt(&mut self, other: &Checker) {
+        self.references.extend_from_slice(&other.references);
+        self.learn();
+    }
+
+    fn learn(&mut self) {
         let situations: BTreeSet<Situation> = self.references.iter().map(|it| it.situation).collect();
 
         self.clocks = Clocks::default();

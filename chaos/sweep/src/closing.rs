@@ -205,17 +205,18 @@ impl Runner<'_> {
         Ok(table.map(|table| format!("{} has changed, although no request has named it", code(table))))
     }
 
-    /// Gives each case its last fate, and returns the doubts.
-    pub async fn finish(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<Vec<String>> {
+    /// Waits for late work, and takes the last reference.
+    pub async fn count_again(&mut self, cases: &mut [Tried], step: &Step<'_>) -> Res<()> {
         self.await_late_work(cases, step).await?;
         if self.checker.has_clocks() && !self.has_rules() {
             self.take_reference(Situation::USUAL).await?;
         }
+        Ok(())
+    }
 
-        cases.iter_mut().for_each(|tried| self.judge_again(tried));
+    /// Returns the doubts, once each case has its last fate. A sweep that `is_invalid` anyway is spared some of them.
+    pub async fn doubts(&mut self, cases: &[Tried], is_invalid: bool) -> Res<Vec<String>> {
         let mut doubts = std::mem::take(&mut self.baseline.doubts);
-        // `--accept` may still clear a finding.
-        let is_invalid = !self.options.accept && cases.iter().any(|tried| tried.fate == Fate::Harmful);
         self.excuse_periodic_writes(is_invalid).await?;
         if !is_invalid {
             doubts.extend(self.late_harm(cases).await?);

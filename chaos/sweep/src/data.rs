@@ -110,6 +110,14 @@ impl Reading {
         tables.chain(keys).chain(files::changes(&before.files, &self.files)).collect()
     }
 
+    /// The AUTO_INCREMENT column of each table that these changes add rows to.
+    pub fn counters(&self, changes: &[RowChange]) -> BTreeMap<String, String> {
+        let added = changes.iter().filter(|it| it.store.area == Area::Table && it.old.is_none());
+        let counter =
+            |table: &String| Some((table.clone(), self.tables.get(table)?.definition.counter()?.to_owned()));
+        added.filter_map(|it| counter(&it.store.name)).collect()
+    }
+
     /// True if both have the same tables, with the same definitions. A reset can't change those.
     pub fn has_tables_of(&self, other: &Reading) -> bool {
         self.tables.values().map(|it| &it.definition).eq(other.tables.values().map(|it| &it.definition))

@@ -1,39 +1,71 @@
 //! The order of a sweep's steps: the races, the references, the cases, the last count, and the verdict.
 
-use crate::cases::{self, Tried};
+use crate::cases::{self, Fate, Tried};
+use crate::check::Store;
 use crate::data::reset::{Start, Triggers};
 use crate::races::{Pair, Raced};
 use crate::runs::Runner;
 use crate::unseen::Unseen;
 use crate::verdict::{self, Swept};
-use crate::{junit, progress, review};
+use crate::{jobs, junit, progress, review};
+use futures_util::TryFutureExt;
+use futures_util::future::try_join_all;
 use plait_control::context::Step;
 use plait_control::fail::Res;
 use plait_control::home;
 use plait_control::operation::Run;
 use plait_trial::Trial;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::{Duration, Instant};
 
-/// Tries the cases, and counts everything again. Returns what that leaves open.
-async fn try_and_count(
-    run: &Run<'_>,
-    runner: &mut Runner<'_>,
-    cases: &mut [Tried],
-    ends: Option<Instant>,
-) -> Res<Unseen> {
-    run.step("cases", "failing each request in turn", async |step| {
-        progress::try_all(runner, cases, ends, step).await
-    })
-    .await?;
+/// Gives each case its last fate, by the references of all jobs, and leaves one list. Returns what stays open.
+async fn count(jobs: &mut [Runner<'_>], lists: &mut Vec<Vec<Tried>>, step: &Step<'_>) -> Res<Unseen> {
+    try_join_all(jobs.iter_mut().zip(&mut *lists).map(|(job, cases)| job.count_again(cases, step))).await?;
 
-    run.step("recount", "counting everything again", async |step| {
-        let doubts = runner.finish(cases, step).await?;
-        let mut unseen = Unseen::of(runner, cases).await?;
-        unseen.doubts.splice(..0, doubts);
-        Ok(unseen)
-    })
-    .await
+    let (first, others) = jobs.split_first_mut().expect("a sweep has a job");
+    others.iter().for_each(|job| first.checker.adopt(&job.checker));
+    lists.iter_mut().flatten().for_each(|tried| first.judge_again(tried));
+    // `--accept` may still clear a finding.
+    let is_invalid = !first.options.accept && lists.iter().flatten().any(|it| it.fate == Fate::Harmful);
+
+    let doubts = try_join_all(jobs.iter_mut().zip(&*lists).map(|(job, cases)| job.doubts(cases, is_invalid)));
+    let mut doubts = doubts.await?.concat();
+    let mut of_others = Vec::new();
+    for (job, cases) in jobs.iter_mut().zip(&*lists).skip(1) {
+        of_others.extend(Unseen::of(job, cases).await?.doubts);
+    }
+
+    *lists = vec![jobs::merged(std::mem::take(lists))];
+    let unseen = Unseen::of(&mut jobs[0], &lists[0]).await?;
+    doubts.extend(unseen.doubts.iter().cloned().chain(of_others));
+    let mut known = BTreeSet::new();
+    doubts.retain(|doubt| known.insert(doubt.clone()));
+    Ok(Unseen { doubts, ..unseen })
+}
+
+/// Takes the references of all jobs. The first may have watched its idle application already, and then has `of_start`.
+async fn record(
+    jobs: &mut [Runner<'_>],
+    triggers: Option<Rc<Triggers>>,
+    mut of_start: Option<BTreeSet<Store>>,
+    step: &Step<'_>,
+) -> Res<()> {
+    let are_several = jobs.len() > 1;
+    let record = async |job: &mut Runner<'_>, of_start: Option<BTreeSet<Store>>| {
+        let of_start = match of_start {
+            Some(known) => known,
+            None => job.learn_idle(step).await?,
+        };
+        job.record(step, triggers.clone(), of_start).await
+    };
+
+    let each = jobs.iter_mut().enumerate().map(|(at, job)| {
+        record(job, of_start.take())
+            .map_err(move |fail| if are_several { jobs::before_cases(fail, at) } else { fail })
+    });
+    try_join_all(each).await?;
+    jobs::check_alike(jobs)
 }
 
 /// Races the pairs. With `--reset` each run begins with the data as it is now, so that no operation has used its chance up.
@@ -59,14 +91,15 @@ async fn race(
     Ok(())
 }
 
-/// Runs the races and the cases. `raced` and `cases` have the result so far, also if this fails.
+/// Runs the races and the cases. `raced` and the jobs' `lists` of cases have the result so far, also if this fails.
 async fn try_everything(
     run: &Run<'_>,
-    runner: &mut Runner<'_>,
+    jobs: &mut [Runner<'_>],
     raced: &mut Raced,
-    cases: &mut Option<Vec<Tried>>,
+    lists: &mut Vec<Vec<Tried>>,
     ends: Option<Instant>,
 ) -> Res<Unseen> {
+    let runner = &mut jobs[0];
     let (ctx, options) = (run.ctx, runner.options);
     let (pairs, mut triggers, mut of_start) = (Pair::all(options, runner.subject), None, None);
     if options.reset {
@@ -85,44 +118,47 @@ async fn try_everything(
 
     let mut unseen = if options.has_faults() {
         run.step("record", "running the command without a fault", async |step| {
-            let of_start = match of_start {
-                Some(known) => known,
-                None => runner.learn_idle(step).await?,
-            };
-            runner.record(step, triggers, of_start).await
+            record(jobs, triggers, of_start, step).await
         })
         .await?;
 
-        let cases = cases.insert(cases::choose(runner, runner.has_company().await?));
-        runner.gauge.spent = Duration::ZERO;
-        try_and_count(run, runner, cases, ends).await?
+        for job in jobs.iter_mut() {
+            lists.push(cases::choose(job, job.has_company().await?));
+            job.gauge.spent = Duration::ZERO;
+        }
+        run.step("cases", "failing each request in turn", async |step| {
+            progress::try_all(jobs, lists, ends, step).await
+        })
+        .await?;
+        run.step("recount", "counting everything again", async |step| count(jobs, lists, step).await).await?
     } else {
         Unseen::without_faults(runner, &raced.requests).await?
     };
-    unseen.add_races(runner, raced).await.map(|()| unseen)
+    unseen.add_races(&jobs[0], raced).await.map(|()| unseen)
 }
 
 /// Once any references exist, this gives a verdict, whatever ends the races or the cases.
 pub(crate) async fn examine(
     run: &Run<'_>,
     trial: &Trial,
-    runner: &mut Runner<'_>,
+    jobs: &mut [Runner<'_>],
     ends: Option<Instant>,
 ) -> Res<Swept> {
-    let (options, mut raced, mut cases) = (runner.options, Raced::default(), None);
-    let (unseen, stop) = match try_everything(run, runner, &mut raced, &mut cases, ends).await {
+    let (options, mut raced, mut lists) = (jobs[0].options, Raced::default(), Vec::new());
+    let (unseen, stop) = match try_everything(run, jobs, &mut raced, &mut lists, ends).await {
         Ok(unseen) => (unseen, None),
-        Err(fail) if cases.is_none() && raced.pairs.is_empty() => return Err(fail),
+        Err(fail) if lists.is_empty() && raced.pairs.is_empty() => return Err(fail),
         Err(stop) => {
-            let cases = cases.get_or_insert_default();
-            progress::cut_short(cases);
+            for (job, cases) in jobs.iter_mut().zip(&mut lists) {
+                progress::cut_short(cases);
+                job.assign_aftermath(cases);
+            }
             raced.cut_short();
-            runner.assign_aftermath(cases);
-            (Unseen::after_stop(runner, &stop), Some(stop))
+            (Unseen::after_stop(&jobs[0], &stop), Some(stop))
         }
     };
 
-    let mut cases = cases.unwrap_or_default();
+    let (runner, mut cases) = (&mut jobs[0], jobs::merged(lists));
     runner.save_recording(&cases)?;
     let groups = review::groups(runner, &mut cases, &raced, options.accept && stop.is_none())?;
     let swept = verdict::finish(trial, runner, &cases, &raced, groups, unseen)?;

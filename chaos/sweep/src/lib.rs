@@ -8,6 +8,8 @@
 //!    `check` compares that with the `references`, and `judge` decides whether a difference proves a harm.
 //! 4. `closing` counts everything again. `finding` and `review` explain the result, and `verdict` sums up.
 //!
+//! With `jobs`, several runners take these steps at once.
+//!
 //! Invariant: a sweep is valid only if each write has had its failures (`account`), and no traffic was seen to pass the doors by.
 
 mod accepted;
@@ -25,6 +27,7 @@ mod data;
 mod examination;
 mod finding;
 mod idle;
+mod jobs;
 mod judge;
 mod junit;
 mod lock_waits;
@@ -52,6 +55,7 @@ mod workers;
 pub use accepted::ACCEPTED_FILE;
 pub use data::reset::Triggers;
 pub use finding::Finding;
+pub use jobs::JOBS_MAX;
 pub use races::{CaseName, Race, RaceError};
 pub use review::Group;
 pub use rubric::{Inspection, Rubric, Rule, inspect};
@@ -123,6 +127,8 @@ pub struct Options {
     pub accepted: Option<PathBuf>,
     pub accept: bool,
     pub time_limit: Option<Duration>,
+    /// The number of jobs beside the first.
+    pub further_jobs: usize,
     /// The longest time for any one command.
     pub command_limit: Duration,
     pub junit: Option<PathBuf>,
@@ -177,12 +183,13 @@ fn rails_url(variables: &[(&str, String)]) -> Option<(&'static str, String)> {
 }
 
 impl Subject {
-    fn of(ctx: &Context, options: &Options, shares_locks: bool) -> Res<Subject> {
+    fn of(ctx: &Context, options: &Options, shares_locks: bool, job: usize) -> Res<Subject> {
         let (site, mut variables) = (doors::running(ctx)?, env::variables(ctx)?);
         variables.extend(site.as_ref().map(|layout| ("SITE_URL", layout.url())));
         variables.extend([
             ("PLAIT_HOME", ctx.place.home.display().to_string()),
             ("PLAIT_NAME", ctx.place.name.clone()),
+            (jobs::VARIABLE, (job + 1).to_string()),
         ]);
         variables.extend(rails_url(&variables));
         // Python would otherwise lose its output when it is killed, and print it after a traceback.
@@ -232,6 +239,13 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
         return Err(fail.next("copy the whole command that its finding shows"));
     }
     options.junit.as_deref().map_or(Ok(()), check_out)?;
+    if options.further_jobs > 0 {
+        if !options.has_faults() {
+            let why = "only the cases of faults are shared, and this sweep has none";
+            return Err(Fail::usage("--jobs has nothing to do", why).next("leave it out"));
+        }
+        jobs::check_copyable(ctx)?;
+    }
 
     let shares_locks =
         states.services.sql.shares_locks() && !statuses(&states.accounts).all(|it| it.galera_compat);
@@ -241,7 +255,7 @@ async fn check(ctx: &Context, options: &Options) -> Res<Subject> {
             .next(ctx.command("up --set galera_compat=on"))
             .next("or start one with the real Galera: plait up --real sql"));
     }
-    Subject::of(ctx, options, shares_locks)
+    Subject::of(ctx, options, shares_locks, 0)
 }
 
 /// Ends the application, and does the last reset. That also follows a failure or Ctrl-C.
@@ -257,6 +271,38 @@ async fn restore(Runner { ctx, stage, mut gauge, naming, start, .. }: Runner<'_>
     gauge.check_complete()
 }
 
+/// Runs the trial on the cluster and its `copies`, and restores the data of the cluster.
+async fn trial(
+    run: &Run<'_>,
+    options: &Options,
+    subject: &Subject,
+    copies: &[Context],
+    ends: Option<Instant>,
+    result: &mut Option<Swept>,
+) -> Res<()> {
+    let own_files = (1..=options.workers.len()).map(workers::log_name).collect();
+    let processes = stage::CLIENTS * (1 + copies.len());
+    let trial = Trial::begin(
+        run.ctx,
+        Setup { name: "sweep", processes, out: options.out.clone(), own_files, ..Setup::default() },
+    )?;
+
+    let subjects = (1..).zip(copies).map(|(job, copy)| Subject::of(copy, options, subject.shares_locks, job));
+    let subjects: Vec<Subject> = subjects.collect::<Res<_>>()?;
+    let mut jobs = Vec::new();
+    for (job, subject) in [subject].into_iter().chain(&subjects).enumerate() {
+        jobs.push(Runner::new(&trial, copies, job, options, subject).await?);
+    }
+
+    let examined = Box::pin(examination::examine(run, &trial, &mut jobs, ends)).await;
+    let ended = examined.and_then(|swept| result.insert(swept).stop.clone().map_or(Ok(()), Err));
+    jobs.drain(1..).for_each(|job| job.stage.shell.end_leftovers());
+    match (ended, restore(jobs.remove(0)).await) {
+        (Err(fail), Err(second)) => Err(fail.leaving(&format!("The data is NOT reset: {}.", second.why))),
+        (ended, restored) => restored.and(ended),
+    }
+}
+
 /// Leaves the verdict in `result`. A failure after that still lets the operation undo its changes.
 async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut Option<Swept>) -> Res<()> {
     let (ctx, site) = (run.ctx, doors::running(run.ctx)?);
@@ -270,19 +316,10 @@ async fn steps(run: &Run<'_>, options: &Options, subject: &Subject, result: &mut
             .await?;
     }
 
-    run.on_failure(&shell::EndCommands {})?;
-    let own_files = (1..=options.workers.len()).map(workers::log_name).collect();
-    let trial = Trial::begin(
-        ctx,
-        Setup { name: "sweep", processes: 2, out: options.out.clone(), own_files, ..Setup::default() },
-    )?;
-    let mut runner = Runner::new(&trial, options, subject).await?;
-    let examined = Box::pin(examination::examine(run, &trial, &mut runner, ends)).await;
-    let ended = examined.and_then(|swept| result.insert(swept).stop.clone().map_or(Ok(()), Err));
-    match (ended, restore(runner).await) {
-        (Err(fail), Err(second)) => Err(fail.leaving(&format!("The data is NOT reset: {}.", second.why))),
-        (ended, restored) => restored.and(ended),
-    }?;
+    jobs::with_copies(run, options.further_jobs, async |copies| {
+        Box::pin(trial(run, options, subject, copies, ends, result)).await
+    })
+    .await?;
 
     if site.is_some() {
         run.step("site", "giving the site its own ports back", async |_| LeaveDoors {}.undo(ctx).await)

@@ -11,7 +11,8 @@ use plait_control::context::Context;
 use plait_control::fail::Res;
 use plait_control::ops::risks::{self, Counts, Rule};
 
-pub(crate) const NAME_SERVER: &str = "name your server with --like, or use --real sql";
+pub(crate) const NAME_SERVER: &str =
+    "name your server with --like innodb or --like galera, or use --real sql";
 
 /// The kind of lock in words; `None` if the rule is about something else.
 fn kind(rule: Rule) -> Option<&'static str> {

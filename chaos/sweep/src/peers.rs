@@ -44,16 +44,16 @@ impl Watch {
     }
 }
 
-/// The servers that belong neither to the cluster nor to the application.
+/// The servers that belong neither to a job's cluster nor to the application, whose processes have these `marks`.
 pub(crate) fn others(
     seen: &BTreeSet<Seen>,
-    mark: &Mark,
+    marks: &[Mark],
     is_of_cluster: impl Fn(u16) -> bool,
 ) -> BTreeSet<Server> {
     let holders = holders();
     let listeners =
         BTreeMap::from_iter(tcp().filter(|it| it.state == State::Listening).map(|it| (it.own.port(), it.id)));
-    let own: Vec<u32> = mark.find().into_iter().map(|(process, _)| process.pid).collect();
+    let own: Vec<u32> = marks.iter().flat_map(Mark::find).map(|(process, _)| process.pid).collect();
     let holder = |port: u16| listeners.get(&port).and_then(|id| holders.get(id)).copied();
     let is_own = |port: u16| holder(port).is_some_and(|pid| own.contains(&pid));
     let names_database = |name: &str| DATABASES.iter().any(|it| name.contains(it));

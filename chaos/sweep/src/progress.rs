@@ -1,13 +1,17 @@
 //! Goes through the cases until the time is up, and shows how far it is.
 
 use crate::cases::{Fate, SlowCases, Tried};
+use crate::judge::Damage;
+use crate::recovery::FaultKind;
 use crate::runs::Runner;
 use crate::verdict;
-use plait_control::aim::{Failure, Request};
+use futures_util::future::try_join_all;
+use plait_control::aim::{Case, Failure, Request};
 use plait_control::context::{Context, Step};
 use plait_control::fail::Res;
 use plait_control::text;
 use serde_json::json;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::IsTerminal;
 use std::time::{Duration, Instant};
@@ -22,12 +26,14 @@ pub(crate) struct Progress<'a> {
     noted: Instant,
     count: usize,
     pub harmful: usize,
+    /// The words after the number of cases.
+    pub kind: &'static str,
 }
 
 impl<'a> Progress<'a> {
     pub fn new(step: &'a Step<'a>, ends: Option<Instant>, count: usize) -> Progress<'a> {
         let began = Instant::now();
-        Progress { step, began, ends, noted: began, count, harmful: 0 }
+        Progress { step, began, ends, noted: began, count, harmful: 0, kind: "" }
     }
 
     pub fn is_over(&self) -> bool {
@@ -43,7 +49,12 @@ impl<'a> Progress<'a> {
             self.ends.map_or(needed, |ends| needed.min(ends.saturating_duration_since(Instant::now())));
         let cut = (needed - left).div_duration_f64(each) as u64;
 
-        let mut now = format!("{} of {count}, {harmful} harmful, about {} left", done + 1, text::span(left));
+        let mut now = format!(
+            "{} of {count}{}, {harmful} harmful, about {} left",
+            done + 1,
+            self.kind,
+            text::span(left)
+        );
         if cut > 0 {
             now += &format!("; --time-limit will cut about {}", text::counted(cut, "case"));
         }
@@ -60,17 +71,8 @@ impl<'a> Progress<'a> {
     }
 }
 
-/// The fate of a case that is not worth its run after all, with the reason.
-async fn excuse(
-    runner: &mut Runner<'_>,
-    failure: Failure,
-    request: &Request,
-    slow: &SlowCases,
-) -> Res<Option<(Fate, &'static str)>> {
-    if failure != Failure::DoubleClick {
-        return Ok(slow.excuse(failure, request).map(|why| (Fate::LeftOut, why)));
-    }
-
+/// The fate of a double click that is not worth its run after all, with the reason.
+async fn excuse_double_click(runner: &mut Runner<'_>) -> Res<Option<(Fate, &'static str)>> {
     runner.know_repeat().await?;
     let fate = if runner.options.cases.is_empty() { Fate::LeftOut } else { Fate::NotReached };
     Ok(runner.baseline.repeated.as_ref().and_then(|it| Some((fate, *it.as_ref().err()?))))
@@ -109,7 +111,7 @@ async fn repeat_deferred(runner: &mut Runner<'_>, cases: &mut [Tried], progress:
         let mut again = Tried::new(case, tried.request, (Fate::OutOfTime, ""));
         let is_alive = runner.try_case(&mut again).await?;
         if again.fate == Fate::Harmful {
-            *tried = again;
+            *tried = Tried { is_taken: true, ..again };
         }
         runner.assign_aftermath(cases);
         if !is_alive {
@@ -119,60 +121,118 @@ async fn repeat_deferred(runner: &mut Runner<'_>, cases: &mut [Tried], progress:
     Ok(())
 }
 
-/// Tries the cases in their order. With a time limit, breadth comes first, and repeats come last.
-pub(crate) async fn try_all(
-    runner: &mut Runner<'_>,
-    cases: &mut [Tried],
-    ends: Option<Instant>,
-    step: &Step<'_>,
-) -> Res<()> {
-    let mut open: Vec<usize> = (0..cases.len()).filter(|at| cases[*at].fate == Fate::OutOfTime).collect();
-    let mut progress = Progress::new(step, ends, open.len());
-    let mut told = BTreeSet::new();
-    let mut is_alive = true;
-    let mut slow = SlowCases::default();
-    let is_graded = runner.options.rubric.is_some();
-    if ends.is_some() && !is_graded {
-        breadth_first(&mut open, cases);
-        runner.deferred_repeats = Some(BTreeMap::new());
+/// What the jobs of a sweep share while they try its cases.
+struct Board<'a> {
+    /// The cases that no job has taken.
+    open: Vec<Case>,
+    progress: Progress<'a>,
+    slow: SlowCases,
+    /// The harms that have been printed, without their numbers.
+    told: BTreeSet<String>,
+    /// These spare a job the long waits and the repeats that another has had.
+    proved: BTreeSet<Damage>,
+    repeated_faults: BTreeSet<FaultKind>,
+}
+
+impl Board<'_> {
+    /// Returns false if another job has the case.
+    fn take(&mut self, case: Case) -> bool {
+        self.open.extract_if(.., |it| *it == case).count() > 0
     }
 
-    for (done, at) in open.iter().copied().enumerate() {
-        if progress.is_over() {
-            break;
+    fn exchange(&mut self, runner: &mut Runner<'_>) {
+        self.proved.extend(&runner.proved);
+        self.repeated_faults.extend(&runner.repeated_faults);
+        runner.proved.clone_from(&self.proved);
+        runner.repeated_faults.clone_from(&self.repeated_faults);
+    }
+
+    fn begin(&mut self, runner: &mut Runner<'_>) {
+        self.exchange(runner);
+        let done = self.progress.count.saturating_sub(self.open.len() + 1);
+        self.progress.show(runner.ctx, done, 2 * runner.baseline.span);
+    }
+
+    fn end(&mut self, runner: &mut Runner<'_>, tried: &Tried, request: &Request) {
+        self.exchange(runner);
+        if !runner.options.all && runner.options.cases.is_empty() {
+            self.slow.note(tried, request, &runner.baseline);
+        }
+        if tried.fate != Fate::Harmful {
+            return;
         }
 
-        let has_failed = |at: &usize| matches!(cases[*at].fate, Fate::Harmful | Fate::NotReached);
+        self.progress.harmful += 1;
+        if runner.options.rubric.is_none() && self.told.insert(tried.why.replace(char::is_numeric, "")) {
+            runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
+        }
+    }
+}
+
+/// Tries each case that no other job has taken. With a time limit, breadth comes first, and repeats come last.
+async fn try_share(runner: &mut Runner<'_>, cases: &mut [Tried], board: &RefCell<Board<'_>>) -> Res<()> {
+    let mut open: Vec<usize> = (0..cases.len()).filter(|at| cases[*at].fate == Fate::OutOfTime).collect();
+    let mut is_alive = true;
+    let is_graded = runner.options.rubric.is_some();
+    if runner.options.time_limit.is_some() && !is_graded {
+        breadth_first(&mut open, cases);
+        runner.deferred_repeats = Some(BTreeMap::new());
+    } else if runner.stage.job > 0 {
+        // The other cases can run while these wait.
+        open.sort_by_key(|at| !matches!(cases[*at].case.failure, Failure::AnswerLate | Failure::Silent));
+    }
+
+    for at in open {
+        if board.borrow().progress.is_over() {
+            break;
+        }
+        if !board.borrow_mut().take(cases[at].case) {
+            continue;
+        }
+
+        let has_failed = |it: &Tried| it.is_taken && matches!(it.fate, Fate::Harmful | Fate::NotReached);
         let request = runner.baseline.request(cases[at].request.expect("it is to be tried")).clone();
-        let excuse = if is_graded && open[..done].iter().any(has_failed) {
+        let excuse = if is_graded && cases.iter().any(has_failed) {
             Some((Fate::LeftOut, "an earlier case has failed"))
         } else if !is_alive {
             Some((Fate::NotReached, "the application no longer works; --worker and --before can renew it"))
+        } else if cases[at].case.failure == Failure::DoubleClick {
+            excuse_double_click(runner).await?
         } else {
-            excuse(runner, cases[at].case.failure, &request, &slow).await?
+            board.borrow().slow.excuse(cases[at].case.failure, &request).map(|why| (Fate::LeftOut, why))
         };
 
         let tried = &mut cases[at];
+        tried.is_taken = true;
         if let Some((fate, why)) = excuse {
             (tried.fate, tried.why) = (fate, why.to_owned());
             continue;
         }
 
-        progress.show(runner.ctx, done, 2 * runner.baseline.span);
+        board.borrow_mut().begin(runner);
         let case_began = Instant::now();
         is_alive = runner.try_watching_locks(tried).await?;
         tried.took = case_began.elapsed();
-
-        if !runner.options.all && runner.options.cases.is_empty() {
-            slow.note(tried, &request, &runner.baseline);
-        }
-        if tried.fate == Fate::Harmful && !is_graded && told.insert(tried.why.replace(char::is_numeric, "")) {
-            runner.ctx.note(&format!("so far: if {}, {}", verdict::said(&runner.baseline, tried), tried.why));
-        }
+        board.borrow_mut().end(runner, tried, &request);
         runner.assign_aftermath(cases);
-        progress.harmful = cases.iter().filter(|it| it.fate == Fate::Harmful).count();
     }
-    if is_alive { repeat_deferred(runner, cases, &progress).await } else { Ok(()) }
+
+    let (step, ends) = (board.borrow().progress.step, board.borrow().progress.ends);
+    if is_alive { repeat_deferred(runner, cases, &Progress::new(step, ends, 0)).await } else { Ok(()) }
+}
+
+/// Lets the jobs try the cases of the first one. Each job has its own list.
+pub(crate) async fn try_all(
+    jobs: &mut [Runner<'_>],
+    lists: &mut [Vec<Tried>],
+    ends: Option<Instant>,
+    step: &Step<'_>,
+) -> Res<()> {
+    let open: Vec<Case> = lists[0].iter().filter(|it| it.fate == Fate::OutOfTime).map(|it| it.case).collect();
+    let (progress, (slow, told, proved, repeated_faults)) =
+        (Progress::new(step, ends, open.len()), Default::default());
+    let board = RefCell::new(Board { open, progress, slow, told, proved, repeated_faults });
+    try_join_all(jobs.iter_mut().zip(lists).map(|(job, cases)| try_share(job, cases, &board))).await.map(drop)
 }
 
 /// Marks the cases that a sweep which has ended early has not finished.

@@ -37,7 +37,7 @@ use turns::Heat;
 const TWO_SWITCHES_MAX: usize = 100;
 /// A new difference must outlast so many references of each serial run, and at least one more than there were.
 const REFERENCES_MIN: usize = 6;
-pub(crate) const IS_BEYOND_LIMIT: &str = "its pair has had 100 races with two switches";
+pub(crate) const IS_BEYOND_LIMIT: &str = "its pair has had its share of the races with two switches";
 const IS_DECIDED: &str = "a race with one switch has already harmed its pair";
 
 /// Two operations, and what is known of them.
@@ -420,6 +420,8 @@ impl Runner<'_> {
             let (Entry { race, pair, .. }, began) = (&raced.entries[at], Instant::now());
             let (race, pair) = (*race, *pair);
             progress.harmful = raced.entries.iter().filter(|it| it.fate == Fate::Harmful).count();
+            progress.kind =
+                if race.second_pause.is_some() { " with two switches" } else { " with one switch" };
             progress.show(self.ctx, done, pairs[pair].span);
 
             let (fate, why) = self.try_race(raced, pair, &mut pairs[pair], race).await?;

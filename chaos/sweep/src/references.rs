@@ -55,8 +55,8 @@ impl Runner<'_> {
         let orders: Vec<u64> = runs.iter().flat_map(|ran| &ran.orders).map(|order| order.number).collect();
         let acknowledged = runs.iter().map(|ran| ran.successes()).sum();
         let clock = (before.at_ms / 1000, after.at_ms / 1000);
-        let setting =
-            Setting { mark: self.stage.mark.clone(), orders, branch: runs[0].branch, acknowledged, clock };
+        let (mark, branch, counters) = (self.stage.mark.clone(), runs[0].branch, after.counters(&changes));
+        let setting = Setting { mark, orders, branch, acknowledged, clock, counters };
         Effect::of(Run { setting, changes })
     }
 

@@ -189,6 +189,8 @@ impl Ran {
 
 pub(crate) struct Runner<'a> {
     pub ctx: &'a Context,
+    /// The clusters of the further jobs.
+    pub copies: &'a [Context],
     pub options: &'a Options,
     pub subject: &'a Subject,
     pub stage: Stage<'a>,
@@ -232,8 +234,15 @@ pub(crate) struct Runner<'a> {
 }
 
 impl<'a> Runner<'a> {
-    pub async fn new(trial: &'a Trial, options: &'a Options, subject: &'a Subject) -> Res<Runner<'a>> {
-        let ctx = &trial.ctx;
+    /// Makes the runner of a `job`. Job 0 has the trial's cluster, and each other one has one of the `copies`.
+    pub async fn new(
+        trial: &'a Trial,
+        copies: &'a [Context],
+        job: usize,
+        options: &'a Options,
+        subject: &'a Subject,
+    ) -> Res<Runner<'a>> {
+        let ctx = job.checked_sub(1).map_or(&trial.ctx, |at| &copies[at]);
         let Login { user, password, .. } = Login::told(&ctx.place)?;
         let mark = format!("sweep{}n", &home::secret()?[..10]);
         let setup = Services::at(&ctx.place)?.sql.sweep_setup().to_owned();
@@ -265,6 +274,7 @@ impl<'a> Runner<'a> {
             options,
             command: &subject.command,
             ledger: &trial.ledger,
+            job,
             proxy: Proxy::new(Doors::direct(&ctx.place, settings).await?),
             workers: (1..)
                 .zip(&options.workers)
@@ -279,6 +289,7 @@ impl<'a> Runner<'a> {
         let (naming, baseline, census, account, proved) = Default::default();
         Ok(Runner {
             ctx,
+            copies,
             options,
             subject,
             stage,
@@ -516,7 +527,9 @@ impl<'a> Runner<'a> {
         orders: &[u64],
         fault: Option<Fault>,
     ) -> Res<(Ran, Reading)> {
-        let is_watched = fault.is_none() && self.watched_runs < WATCHED_RUNS && self.options.rubric.is_none();
+        // The first job's watch sees the processes of all.
+        let may_watch = self.stage.job == 0 && self.options.rubric.is_none();
+        let is_watched = may_watch && fault.is_none() && self.watched_runs < WATCHED_RUNS;
         self.watched_runs += usize::from(is_watched);
 
         let watch = is_watched.then(Watch::begin);

@@ -174,8 +174,12 @@ impl Shell {
 }
 
 /// Ends the commands of a sweep that has failed, or was killed.
-#[derive(Debug, Serialize, Deserialize)]
-pub struct EndCommands {}
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct EndCommands {
+    /// The directories of the clusters of its further jobs.
+    #[serde(default)]
+    pub(crate) copies: Vec<PathBuf>,
+}
 
 impl Stored for EndCommands {
     const NAME: &str = "sweep-commands";
@@ -183,7 +187,9 @@ impl Stored for EndCommands {
 
 impl Undo for EndCommands {
     async fn undo(self, ctx: &Context) -> Res<String> {
-        Mark::of_sweep(&ctx.place.dir()).kill(|_| true);
+        for dir in self.copies.iter().chain([&ctx.place.dir()]) {
+            Mark::of_sweep(dir).kill(|_| true);
+        }
         Ok(String::new())
     }
 }

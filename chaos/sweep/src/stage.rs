@@ -28,6 +28,8 @@ use std::time::{Duration, Instant};
 use tokio::sync::Mutex;
 use tokio::time::sleep;
 
+/// A job runs at most so many operations at once.
+pub(crate) const CLIENTS: usize = 2;
 /// The doors are quiet when no request has come for this time. They must become so within `QUIET_MAX`.
 pub(crate) const QUIET: Duration = Duration::from_millis(20);
 pub(crate) const QUIET_MAX: Duration = Duration::from_secs(10);
@@ -76,6 +78,8 @@ pub(crate) struct Stage<'a> {
     pub options: &'a Options,
     pub command: &'a str,
     pub ledger: &'a Ledger,
+    /// Its place among the jobs, which share the ledger.
+    pub job: usize,
     /// They end before the doors let their connections go.
     pub workers: Vec<Worker>,
     pub proxy: Proxy,
@@ -125,7 +129,7 @@ impl Stage<'_> {
 
     /// Runs an operation once, and notes that in the trial's history. It is given up when it has sent too many requests.
     pub async fn place(&self, line: &str, shell: &Shell, client: usize, number: u64) -> Res<Placed> {
-        let order = self.name(number);
+        let (order, client) = (self.name(number), self.job * CLIENTS + client);
         let began = self.ledger.begin(client, "front door", "add", &order.as_str().into());
         let mut running = pin!(shell.run(line, &order));
         let exit = loop {
@@ -303,10 +307,13 @@ impl Stage<'_> {
                     scene.has_command_ended.get()
                         && since.elapsed().min(look.idle) >= scene.baseline.quiet_after_fault
                 };
-                let is_blocked = |look: &Look| look.waiting > Some(LOCK_WAIT * self.scale);
-                let is_over =
-                    || scene.is_over.get() || since.elapsed() > scene.shell.limit + self.options.wait_limit;
-                self.watch(|look| !look.is_held || is_idle(look) || is_blocked(look), is_over).await?;
+                while !scene.is_over.get() && since.elapsed() <= scene.shell.limit + self.options.wait_limit {
+                    let look = self.proxy.look().await?;
+                    if !look.is_held || is_idle(&look) || self.lock_waits.has_any(self.ctx, &look).await? {
+                        break;
+                    }
+                    sleep(LOOK_SOON).await;
+                }
             }
             _ => {
                 let mut second = scene.second.lock().await;

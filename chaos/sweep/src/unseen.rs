@@ -14,6 +14,7 @@ use plait_control::cluster::Cluster;
 use plait_control::fail::{Code, Fail, Res};
 use plait_control::like::Like;
 use plait_control::ports::BLOCK;
+use plait_control::process::mark::Mark;
 use plait_control::text::{counted, span};
 use std::time::Duration;
 
@@ -252,11 +253,14 @@ impl Unseen {
     }
 
     fn add_servers(&mut self, runner: &Runner<'_>) -> Res<()> {
-        let base = Cluster::load(&runner.ctx.place)?.block().base();
-        let is_of_cluster = |port: u16| port.checked_sub(base).is_some_and(|offset| offset < BLOCK);
+        let places = || runner.copies.iter().chain([runner.ctx]).map(|it| &it.place);
+        let bases: Vec<u16> = places().map(|it| Ok(Cluster::load(it)?.block().base())).collect::<Res<_>>()?;
+        let is_of_cluster =
+            |port: u16| bases.iter().any(|base| port.checked_sub(*base).is_some_and(|offset| offset < BLOCK));
+        let marks: Vec<Mark> = places().map(|it| Mark::of_sweep(&it.dir())).collect();
 
         for peers::Server { address, is_database } in
-            peers::others(&runner.connections, &runner.stage.shell.mark(), is_of_cluster)
+            peers::others(&runner.connections, &marks, is_of_cluster)
         {
             if is_database && !runner.subject.accepted.leaves_out("server", &address) {
                 self.doubts.push(format!(

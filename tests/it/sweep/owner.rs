@@ -5,6 +5,7 @@ use plait_tests::wait;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{BufRead, BufReader};
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
@@ -22,8 +23,12 @@ fn private(test: &Cluster, line: &str) -> Command {
 
 /// Fails while a file, a mount or a process names the test's directory.
 fn is_clean(test: &Cluster) -> Result<(), String> {
-    let home = test.home.to_str().unwrap();
-    let mut left: Vec<String> = test.home.read_dir().unwrap().map(|entry| format!("{entry:?}")).collect();
+    is_unused(&test.home)
+}
+
+pub fn is_unused(dir: &Path) -> Result<(), String> {
+    let home = dir.to_str().unwrap();
+    let mut left: Vec<String> = dir.read_dir().unwrap().map(|entry| format!("{entry:?}")).collect();
     let commands = std::fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path().join("cmdline"));
     let texts = commands.chain(["/proc/mounts".into()]).filter_map(|path| std::fs::read_to_string(path).ok());
     left.extend(texts.filter(|text| text.contains(home)));

@@ -36,7 +36,9 @@ def in_sql(word):
     elif word in ("forth", "back"):
         for row in (1, 2) if word == "forth" else (2, 1):
             sql.execute("UPDATE sale SET saves = saves + 1 WHERE id = %s", [row])
-    elif word == "redeem":
+    elif word.endswith("redeem"):
+        if word == "configured-redeem":
+            sql.execute("SELECT * FROM setting")
         if sql.execute("SELECT 1 FROM sale WHERE id = 1 AND state = 'used'"):
             raise ValueError("it is used")
         sql.execute("UPDATE sale SET state = 'used' WHERE id = 1")

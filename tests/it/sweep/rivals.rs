@@ -112,6 +112,17 @@ fn each_kind_of_race_has_its_verdict() {
 }
 
 #[test]
+#[ignore = "nightly"]
+fn a_trigger_does_not_put_the_blame_on_a_table_that_nobody_writes() {
+    let Some(cluster) = start("rival-blame") else { return };
+    let trigger = "CREATE TABLE setting (id INT PRIMARY KEY); CREATE TRIGGER noting AFTER UPDATE ON sale FOR EACH ROW SET @n = 1";
+    cluster.plait(&["sql", "-e", trigger]).ok();
+
+    let finding = first_finding(&race(&cluster, ["configured-redeem"; 2], &[]), "both-succeed");
+    has(&finding["reaction"], "FROM sale");
+}
+
+#[test]
 fn one_server_can_do_both_operations() {
     let Some(cluster) = start("rival-server").filter(|_| need::program("curl")) else { return };
     let asks = ["save", "refund"].map(|word| format!("curl -fsS --unix-socket web http://web/{word}"));

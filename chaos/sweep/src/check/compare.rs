@@ -3,8 +3,8 @@
 //! A difference becomes a line that users keep, so it leaves out what follows from another one, and amounts that vary.
 
 use super::Ignores;
-use super::effect::{ALL_STEPS, Area, Aspect, Column, Effect, Role, Store, WHICH_ROW};
-use super::facts::{Facts, is_copy, is_empty};
+use super::effect::{ALL_STEPS, Area, Aspect, Cell, Column, Effect, Measure, Role, Store, WHICH_ROW};
+use super::facts::{Facts, Values, is_copy, is_empty};
 use super::value::{Amount, ONE, Value, signed};
 use plait_control::aim::shown_value;
 use std::collections::BTreeSet;
@@ -219,6 +219,16 @@ impl Comparison<'_> {
         })
     }
 
+    /// Tables that get their rows together have equal ids by chance, until a rollback or a race parts them. So the references
+    /// do not show which of these ids a cell copies. True if this cell has such values, and is an id or still copies one.
+    fn follows_one_of_equal_ids(&self, cell: &Cell, values: &Values) -> bool {
+        let ids = || values.sources.iter().filter(|it| self.facts.example.is_counter(it));
+        if self.facts.example.is_counter(cell) {
+            return ids().count() > 0;
+        }
+        ids().count() > 1 && ids().any(|id| id.0.store != cell.0.store && is_copy(self.found, cell, id))
+    }
+
     /// Adds the broken relations between columns that have no difference so far.
     fn add_relations(&self, differences: &mut Vec<Difference>) {
         let mut add = |column: &Column, verb: &str, other: &Column| {
@@ -233,12 +243,21 @@ impl Comparison<'_> {
             }
         };
 
-        for (cell, values) in self.facts.values.iter().rev() {
+        let (by_chance, others): (Vec<_>, Vec<_>) =
+            self.facts.values.iter().partition(|(cell, values)| self.follows_one_of_equal_ids(cell, values));
+        let is_by_chance = |(column, _): &Measure| by_chance.iter().any(|(cell, _)| cell.0 == *column);
+
+        for (cell, values) in others.into_iter().rev() {
             for source in values.sources.iter().filter(|source| !is_copy(self.found, cell, source)) {
                 add(&cell.0, "match", &source.0);
             }
         }
-        for balance in self.facts.balances.iter().filter(|it| !it.holds(self.found)) {
+        for balance in self
+            .facts
+            .balances
+            .iter()
+            .filter(|it| !it.holds(self.found) && !it.measures.iter().all(is_by_chance))
+        {
             add(&balance.measures[1].0, "balance", &balance.measures[0].0);
         }
     }

@@ -88,6 +88,9 @@ pub(crate) struct Setting {
     pub acknowledged: usize,
     /// Its beginning and its end, in seconds since 1970.
     pub clock: (i64, i64),
+    /// The AUTO_INCREMENT column of each table that has got rows.
+    #[serde(default)]
+    pub counters: BTreeMap<String, String>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -313,6 +316,12 @@ impl Effect {
     pub(super) fn bag(&self, cell: &Cell) -> &Bag {
         static EMPTY: Bag = Bag::new();
         self.values.get(cell).unwrap_or(&EMPTY)
+    }
+
+    /// True if a cell has the ids that a table has generated.
+    pub(super) fn is_counter(&self, (Column { store, name }, role): &Cell) -> bool {
+        (store.area, *role) == (Area::Table, Role::New)
+            && self.source.setting.counters.get(&store.name) == Some(name)
     }
 
     /// The columns in which two effects are not exactly the same.

@@ -59,6 +59,7 @@ fn effect(changes: &[RowChange], orders: &[u64], acknowledged: usize) -> Effect 
         branch: Branch::Usual,
         acknowledged,
         clock: (began, ended),
+        counters: ["sales", "items", "prices"].map(|table| (table.into(), "id".into())).into(),
     };
     Effect::of(Run { setting, changes: changes.into() })
 }
@@ -127,6 +128,32 @@ fn cases() -> Vec<(String, &'static [u64], usize, &'static str)> {
             "two orders: sales.invoice repeats a value, usually new each time",
         ),
     ]
+}
+
+#[test]
+fn ids_that_are_equal_by_chance_may_part_but_a_row_still_needs_its_parent() {
+    let run = |[sale, item, price, of_item, of_price]: [u64; 5]| {
+        let text = format!(
+            "sales | {sale} | | id={sale}
+            items | {item} | | id={item} sale={of_item}
+            prices | {price} | | id={price} item={of_price}"
+        );
+        effect(&recorded(&text), &[1], 1)
+    };
+    let mut checker = Checker::default();
+    [1, 4, 7].into_iter().for_each(|id| checker.add(run([id; 5])));
+
+    for (ids, is_sound) in [
+        ([10, 10, 13, 10, 10], true),
+        ([10, 13, 10, 10, 13], true),
+        ([10, 13, 16, 10, 13], true),
+        ([10, 10, 10, 7, 10], false),
+        ([10, 13, 16, 10, 7], false),
+        ([10, 13, 16, 13, 13], false),
+    ] {
+        let line = checker.check(&run(ids), &|_| false).map(|it| it.line(true));
+        assert_eq!(line.is_none(), is_sound, "{ids:?}: {line:?}");
+    }
 }
 
 #[test]

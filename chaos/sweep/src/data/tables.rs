@@ -27,6 +27,7 @@ struct Column {
     kind: String,
     is_key: bool,
     is_generated: bool,
+    is_counter: bool,
 }
 
 #[derive(Clone, Default, PartialEq)]
@@ -158,6 +159,7 @@ impl Definition {
                 kind: kind.clone(),
                 is_key: key == "PRI",
                 is_generated: extra.contains("VIRTUAL") || extra.contains("STORED"),
+                is_counter: extra.contains("auto_increment"),
             });
         }
         Ok(all)
@@ -165,6 +167,11 @@ impl Definition {
 
     fn path(&self) -> String {
         format!("{}.{}", quoted(&self.database), quoted(&self.name))
+    }
+
+    /// The name of its AUTO_INCREMENT column.
+    pub fn counter(&self) -> Option<&str> {
+        self.columns.iter().find(|it| it.is_counter).map(|it| &*it.name)
     }
 
     fn has_key(&self) -> bool {

@@ -5,7 +5,7 @@ use super::points::Schema;
 use super::turns::Heat;
 use crate::account::has_effect;
 use crate::baseline::{LATER, REACTION, RUNS_ALIKE, RUNS_MAX};
-use crate::check::{Checker, Effect};
+use crate::check::{Checker, Column, Effect, RowChange};
 use crate::idle::{LINGER, WINDOW};
 use crate::runs::Runner;
 use crate::trace::code;
@@ -42,6 +42,24 @@ pub(super) struct References {
     pub example: Effect,
     /// The requests of each.
     pub runs: Vec<Vec<Request>>,
+}
+
+impl References {
+    /// Each cell to which its runs give the same new value, with the key of its row in the last run.
+    pub fn changed_cells(&self) -> Vec<(Column, String)> {
+        let (varying, mut cells) = (self.checker.varying(), Vec::new());
+        for RowChange { store, key, old, new } in &self.example.source.changes {
+            let Some((old, new)) = old.as_ref().zip(new.as_ref()) else { continue };
+            let changed = new
+                .iter()
+                .filter(|(name, value)| old.get(*name) != Some(value))
+                .map(|(name, _)| store.column(name));
+            cells.extend(
+                changed.filter(|column| !varying.contains(column)).map(|column| (column, key.clone())),
+            );
+        }
+        cells
+    }
 }
 
 /// The longest pause before a request that has come after the end of its side's command.

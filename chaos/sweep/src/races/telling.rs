@@ -4,9 +4,9 @@ use super::Pair;
 use super::judge::Anomaly;
 use super::name::Race;
 use super::points::Footprint;
-use super::serial::Serial;
+use super::serial::{References, Serial};
 use super::turns::Heat;
-use crate::check::{Area, Difference, Effect, RowChange, Setting};
+use crate::check::{Area, Column, Effect, RowChange, Setting};
 use crate::data::is_table;
 use crate::finding::{self, Finding};
 use crate::runs::Runner;
@@ -68,6 +68,26 @@ impl Pair {
         if is_alone { format!("{first} alone") } else { format!("{first}, then {second}") }
     }
 
+    /// The columns that a finding is about: those that differ most. If only one side may succeed, they are those that each
+    /// side changes when it does, and if possible in the same row.
+    fn focus(&self, anomaly: &Anomaly) -> Vec<Column> {
+        if *anomaly != Anomaly::BothSucceed {
+            return anomaly.main_differences().into_iter().map(|it| it.column.clone()).collect();
+        }
+
+        let [one, other] = Serial::IN_A_ROW.map(|serial| {
+            let references = self.references.iter().filter(|it| it.serial == serial);
+            references.flat_map(References::changed_cells).collect::<BTreeSet<(Column, String)>>()
+        });
+        let mut shared: BTreeSet<&Column> = one.intersection(&other).map(|(column, _)| column).collect();
+        if shared.is_empty() {
+            shared.extend(
+                one.iter().map(|(column, _)| column).filter(|column| other.iter().any(|it| it.0 == **column)),
+            );
+        }
+        shared.into_iter().cloned().collect()
+    }
+
     /// An anomaly as a clause.
     pub(super) fn outcome(&self, anomaly: &Anomaly, heat: &Heat) -> String {
         let name = |side: Side| &self.names[side.at()];
@@ -103,10 +123,9 @@ pub(super) fn error_name(request: &Request) -> String {
     }
 }
 
-/// A changed row with the values of the columns that differ. The second text lacks a new row's key, which may be generated.
-fn row_text(change: &RowChange, setting: &Setting, differences: &[&Difference]) -> Option<[String; 2]> {
-    let own: Vec<&str> =
-        differences.iter().filter(|it| it.column.store == change.store).map(|it| &*it.column.name).collect();
+/// A changed row with the values of the columns in `focus`. The second text lacks a new row's key, which may be generated.
+fn row_text(change: &RowChange, setting: &Setting, focus: &[Column]) -> Option<[String; 2]> {
+    let own: Vec<&str> = focus.iter().filter(|it| it.store == change.store).map(|it| &*it.name).collect();
     let row = change.new.as_ref().or(change.old.as_ref()).filter(|_| !own.is_empty())?;
 
     let differs = |name: &str| own.iter().any(|it| it.split(['.', '[']).next() == Some(name));
@@ -142,10 +161,10 @@ fn row_text(change: &RowChange, setting: &Setting, differences: &[&Difference]) 
 }
 
 /// A line for each of these runs, with the changed rows in which they are not all alike.
-fn rows(runs: &[(String, &Effect)], differences: &[&Difference]) -> Vec<String> {
+fn rows(runs: &[(String, &Effect)], focus: &[Column]) -> Vec<String> {
     let texts = |effect: &Effect| {
         Vec::from_iter(
-            effect.source.changes.iter().filter_map(|it| row_text(it, &effect.source.setting, differences)),
+            effect.source.changes.iter().filter_map(|it| row_text(it, &effect.source.setting, focus)),
         )
     };
     let all: Vec<Vec<[String; 2]>> = runs.iter().map(|(_, effect)| texts(effect)).collect();
@@ -185,6 +204,14 @@ struct Shown<'a> {
     footprint: Footprint,
 }
 
+/// True if a commit of the other side meets this step, and comes before a further write of its own side.
+fn is_split(shown: &[Shown<'_>], at: usize) -> bool {
+    let (step, side) = (&shown[at], shown[at].request.side);
+    let mut later = shown[at + 1..].iter();
+    later.any(|it| it.request.side != side && it.request.commits && it.footprint.meets(&step.footprint))
+        && later.any(|it| it.request.side == side && (it.request.is_stored || it.request.commits))
+}
+
 impl Runner<'_> {
     /// The requests of a race that meet the other side, in the order in which the servers have got them.
     fn meeting<'a>(&self, pair: &Pair, heat: &'a Heat) -> Vec<Shown<'a>> {
@@ -208,38 +235,52 @@ impl Runner<'_> {
         all
     }
 
-    fn uses(&self, request: &Request, differences: &[&Difference]) -> bool {
-        differences.iter().map(|it| &it.column.store).any(|store| match store.area {
+    fn uses(&self, request: &Request, focus: &[Column]) -> bool {
+        focus.iter().map(|it| &it.store).any(|store| match store.area {
             Area::Table => request.tables.iter().any(|table| is_table(table, &store.name)),
             _ => request.service == Service::Cache && self.naming.key_shape(&request.name) == store.name,
         })
     }
 
-    fn table(&self, pair: &Pair, heat: &Heat, shown: &[Shown<'_>], anomaly: &Anomaly) -> String {
-        let (mut steps, differences) = (Vec::from_iter(shown), anomaly.main_differences());
-        let has_failed = |it: &Request| it.outcome != Outcome::Done;
-        if steps.len() > STEPS_MAX && !differences.is_empty() {
-            steps.retain(|it| {
-                has_failed(it.request)
-                    || it.request.kind == Kind::Commit
-                    || self.uses(it.request, &differences)
-            });
-        }
-        if steps.len() > STEPS_MAX {
-            // A side keeps its first read, and each commit of a write that is shown.
-            let (mut has_read, mut has_written) = ([false; 2], [false; 2]);
-            steps.retain(|Shown { request, .. }| {
-                let side = request.side.at();
-                has_written[side] |= request.kind == Kind::Write;
-                has_failed(request)
-                    || match request.kind {
-                        Kind::Read => !std::mem::replace(&mut has_read[side], true),
-                        Kind::Commit => std::mem::take(&mut has_written[side]),
-                        _ => true,
-                    }
-            });
+    /// The steps that fit into a table. `stale` is the read that is to blame.
+    fn excerpt<'a>(
+        &self,
+        shown: &'a [Shown<'a>],
+        focus: &[Column],
+        stale: Option<&Request>,
+    ) -> Vec<&'a Shown<'a>> {
+        let mut steps = Vec::from_iter(shown);
+        if steps.len() <= STEPS_MAX {
+            return steps;
         }
 
+        let is_needed = |it: &Request| {
+            it.outcome != Outcome::Done || it.was_blocked || stale.is_some_and(|read| std::ptr::eq(read, it))
+        };
+        let mut has_written = [false; 2];
+        steps.retain(|Shown { request, .. }| {
+            let side = request.side.at();
+            if request.kind == Kind::Commit {
+                return std::mem::take(&mut has_written[side]) || is_needed(request);
+            }
+            let is_kept = focus.is_empty() || self.uses(request, focus) || is_needed(request);
+            has_written[side] |= is_kept && request.kind > Kind::Read;
+            is_kept
+        });
+
+        if steps.len() > STEPS_MAX {
+            // A side keeps its first read.
+            let mut has_read = [false; 2];
+            steps.retain(|Shown { request, .. }| {
+                request.kind != Kind::Read
+                    || !std::mem::replace(&mut has_read[request.side.at()], true)
+                    || is_needed(request)
+            });
+        }
+        steps
+    }
+
+    fn table(&self, pair: &Pair, heat: &Heat, steps: Vec<&Shown<'_>>) -> String {
         let (columns, mut cells) = (Columns(2), Vec::new());
         for Shown { number, request, .. } in steps {
             let (column, text) =
@@ -274,13 +315,41 @@ impl Runner<'_> {
             .join("\n")
     }
 
+    /// The read whose table or key the other side has changed before the reader's next write.
+    fn stale_read<'a>(&self, shown: &[Shown<'a>], focus: &[Column]) -> Option<&'a Request> {
+        let changes = |write: &Request, read: &Request| {
+            let is_read = |target: &String| {
+                read.tables.contains(target) || read.service == Service::Cache && *target == read.name
+            };
+            write.is_stored && write.service == read.service && write.targets.iter().any(is_read)
+        };
+        let is_stale = |at: &usize| {
+            let read = shown[*at].request;
+            read.kind == Kind::Read
+                && is_split(shown, *at)
+                && shown.iter().any(|it| it.request.side != read.side && changes(it.request, read))
+        };
+        let requests = || shown.iter().map(|it| it.request);
+        let last_write = requests().filter(|it| it.is_stored && self.uses(it, focus)).max_by_key(|it| it.at);
+
+        // The best is one of the data in focus, by the side that has written that last, and has then changed what it had read.
+        let blame = |read: &&Request| {
+            (
+                self.uses(read, focus),
+                last_write.is_some_and(|write| write.side == read.side),
+                requests().any(|it| it.side == read.side && it.sent > read.sent && changes(it, read)),
+            )
+        };
+        (0..shown.len()).rev().filter(is_stale).map(|at| shown[at].request).max_by_key(blame)
+    }
+
     /// What a side has done wrong, and the remedy. Both are empty unless the trace shows the whole pattern.
     fn explanation(
-        &self,
         pair: &Pair,
         heat: &Heat,
         shown: &[Shown<'_>],
         anomaly: &Anomaly,
+        stale: Option<&Request>,
     ) -> (String, &'static str) {
         let name = |side: Side| &pair.names[side.at()];
         if let Anomaly::Forbidden(at) = anomaly {
@@ -294,35 +363,24 @@ impl Runner<'_> {
             };
         }
 
-        // A step of one side, then a commit of the other that meets it, and then a write of the first.
-        let is_split = |at: &usize| {
-            let (step, side) = (&shown[*at], shown[*at].request.side);
-            let mut later = shown[at + 1..].iter();
-            later.any(|it| {
-                it.request.side != side && it.request.commits && it.footprint.meets(&step.footprint)
-            }) && later.any(|it| it.request.side == side && (it.request.is_stored || it.request.commits))
-        };
-        let split: Vec<&Request> = (0..shown.len()).filter(is_split).map(|at| shown[at].request).collect();
-        let differences = anomaly.main_differences();
-        let last_write = shown
-            .iter()
-            .map(|it| it.request)
-            .filter(|it| it.is_stored && self.uses(it, &differences))
-            .max_by_key(|it| it.at);
-
-        // The best read to blame is one of the data that differs, by the side that has written it last.
-        let blame = |it: &&&Request| {
-            (self.uses(it, &differences), last_write.is_some_and(|write| write.side == it.side))
-        };
-        if let Some(read) = split.iter().rev().filter(|it| it.kind == Kind::Read).max_by_key(blame) {
+        if let Some(read) = stale {
             let (own, other, shape) = (name(read.side), name(read.side.other()), code(&read.shape));
-            let remedy = if read.service == Service::Sql { LOCK_THE_READ } else { WATCH_THE_READ };
+            let (data, remedy) = if read.service == Service::Sql {
+                ("table", LOCK_THE_READ)
+            } else {
+                ("keys", WATCH_THE_READ)
+            };
             return (
-                format!("After {own} had read with {shape}, {other} changed that data. Then {own} wrote."),
+                format!(
+                    "After {own} had read with {shape}, {other} wrote to the same {data}. Then {own} wrote."
+                ),
                 remedy,
             );
         }
-        let commit = split.iter().find(|it| it.commits);
+        let commit = (0..shown.len())
+            .filter(|at| is_split(shown, *at))
+            .map(|at| shown[at].request)
+            .find(|it| it.commits);
         commit
             .map(|it| {
                 (
@@ -339,7 +397,9 @@ impl Runner<'_> {
 
     pub(super) fn tell(&self, pair: &Pair, race: Race, heat: &Heat, anomaly: &Anomaly) -> Finding {
         let (shown, effect) = (self.meeting(pair, heat), self.effect_of(heat));
-        let (reaction, remedy) = self.explanation(pair, heat, &shown, anomaly);
+        let focus = pair.focus(anomaly);
+        let stale = self.stale_read(&shown, &focus);
+        let (reaction, remedy) = Self::explanation(pair, heat, &shown, anomaly, stale);
         let has_values = !self.options.no_values;
 
         let nearest = match anomaly {
@@ -370,12 +430,8 @@ impl Runner<'_> {
             repeat: finding::repeat(self.ctx, self.options, &race),
             cases: vec![race.to_string()],
             accept: format!("ignore case {race}"),
-            table: self.table(pair, heat, &shown, anomaly),
-            rows: if has_values && nearest.is_some() {
-                rows(&runs, &anomaly.main_differences())
-            } else {
-                Vec::new()
-            },
+            table: self.table(pair, heat, self.excerpt(&shown, &focus, stale)),
+            rows: if has_values && !focus.is_empty() { rows(&runs, &focus) } else { Vec::new() },
             sequence: Vec::new(),
             output: Vec::new(),
         }

@@ -8,7 +8,8 @@ use plait_control::faults;
 use plait_control::like::Like;
 use plait_control::text::{counted, quoted};
 use plait_sweep::{
-    ACCEPTED_FILE, CaseName, Counts, Finding, Group, Harmless, Options, RaceError, Swept, WAIT_LIMIT,
+    ACCEPTED_FILE, CaseName, Counts, Finding, Group, Harmless, JOBS_MAX, Options, RaceError, Swept,
+    WAIT_LIMIT,
 };
 use plait_words::forbidden::Forbidden;
 use std::path::PathBuf;
@@ -92,6 +93,9 @@ pub struct SweepArgs {
     /// Begin no case after this time, as in 10m
     #[arg(long, value_name = "SPAN", value_parser = faults::span)]
     time_limit: Option<Duration>,
+    /// Try so many cases at once, each further job on a private copy of the cluster; the commands get their job's number in $PLAIT_JOB
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=i64::from(JOBS_MAX)))]
+    jobs: u8,
     /// Longest time for one run of any command
     #[arg(long, value_name = "SPAN", value_parser = faults::span, default_value = "60s")]
     command_limit: Duration,
@@ -278,6 +282,7 @@ pub(super) async fn run(ctx: &Ctx, args: SweepArgs) -> Res<ExitCode> {
         late_by: args.late_by.unwrap_or(LATE_BY),
         wait_limit: args.wait_limit.unwrap_or(WAIT_LIMIT),
         time_limit: args.time_limit,
+        further_jobs: usize::from(args.jobs - 1),
         command_limit: args.command_limit,
         junit: args.junit,
         reset: args.reset,

@@ -2,7 +2,7 @@
 
 use crate::repository::{Backup, Repository};
 use crate::shrink::shrink;
-use crate::{code, services};
+use crate::{code, program, services};
 use plait_control::backups::{Attempt, Record};
 use plait_control::cluster::{self, Cluster, Origin, Setting};
 use plait_control::context::{Context, Step};
@@ -54,9 +54,9 @@ async fn source_words(place: &Place, states: &States, slot: Slot, is_whole: bool
 }
 
 /// Runs a verb of `plait-node backup` on a node that serves, a follower if possible. If that node fails, another is asked.
-/// `dir` is empty at each attempt. The nodes in `odd` are asked last.
+/// `dir` is empty at each attempt. The nodes in `odd` are asked last. `operating` has the cluster of the operation.
 pub(crate) async fn from_a_node(
-    repository: &Repository,
+    operating: &Context,
     ctx: &Context,
     verb: &str,
     dir: Option<&Path>,
@@ -85,13 +85,13 @@ pub(crate) async fn from_a_node(
             failures[slot.at()] += 1;
             let result = match source_words(&ctx.place, &states, slot, dir.is_some()).await {
                 Ok(more) => {
-                    repository
-                        .node(
-                            what,
-                            &[words, more.iter().map(OsString::as_os_str).collect()].concat(),
-                            step.zip(account::statuses(accounts).map(|it| it.state_bytes).max()),
-                        )
-                        .await
+                    program::node(
+                        operating,
+                        what,
+                        &[words, more.iter().map(OsString::as_os_str).collect()].concat(),
+                        step.zip(account::statuses(accounts).map(|it| it.state_bytes).max()),
+                    )
+                    .await
                 }
                 Err(fail) => Err(Fail { code: Code::TimedOut, ..fail }),
             };
@@ -152,7 +152,7 @@ async fn attempt(run: &Run<'_>, repository: &Repository, mut record: Record) -> 
 }
 
 /// Copies the cluster's settings. The timing scale is among them even if only a flag or a variable has set it.
-fn save_settings(place: &Place, contents: &Path) -> Res<()> {
+pub(crate) fn save_settings(place: &Place, contents: &Path) -> Res<()> {
     let (mut cluster, scale) = (Cluster::load(place)?, cluster::timing_scale(place, Slot::ALL[0]));
     if scale > 1 {
         cluster.keep(&[Setting {
@@ -212,7 +212,7 @@ async fn make(run: &Run<'_>, repository: &Repository, contents: &Path) -> Res<Cr
     let dumped =
         run.step("pin", format!("reading the database, the cache and the files{when}"), async |step| {
             let (slot, dumped) =
-                from_a_node(repository, ctx, "dump", Some(contents), Some(step), &odd).await?;
+                from_a_node(&repository.ctx, ctx, "dump", Some(contents), Some(step), &odd).await?;
             save_storage(ctx, contents).await?;
             save_settings(&ctx.place, contents)?;
             code::save(ctx, contents).await?;

@@ -7,6 +7,7 @@
 mod claim;
 mod code;
 mod complaint;
+pub mod copies;
 pub mod create;
 mod fetch;
 mod program;

@@ -1,8 +1,9 @@
 //! Runs restic and `plait-node backup`, at a low priority, so that the nodes of this machine come first.
 
-use plait_control::context::Step;
+use plait_control::context::{Context, Step};
 use plait_control::fail::{Fail, Res};
 use plait_control::meter::{BACKUP_PREFIX, BACKUP_VARIABLE};
+use plait_control::operation;
 use plait_control::programs::sibling;
 use rustix::process::{Pid, setpriority_process};
 use std::ffi::OsStr;
@@ -96,22 +97,22 @@ pub async fn watched<T>(
 /// The step that shows the progress of `plait-node backup`, and the size of the state that it fetches.
 pub type Progress<'a> = (&'a Step<'a>, u64);
 
-/// Runs one verb of `plait-node backup`, and returns its result. `what` says what its failure means.
+/// Runs one verb of `plait-node backup` for the operation on the cluster of `ctx`, and returns its result.
+/// `what` says what its failure means.
 pub async fn node(
-    stdin: Stdio,
-    patience: Duration,
+    ctx: &Context,
     what: &str,
     words: &[&OsStr],
     progress: Option<Progress<'_>>,
 ) -> Res<serde_json::Value> {
     let (mut command, mut result) = (Command::new(sibling("plait-node")?), String::new());
-    command.arg("backup").args(words).stdin(stdin);
+    command.arg("backup").args(words).stdin(operation::input(&ctx.place)?);
     command.envs(progress.map(|(_, bytes)| (BACKUP_VARIABLE, bytes.to_string())));
     let mut each = |line: String| match progress.zip(line.strip_prefix(BACKUP_PREFIX)) {
         Some(((step, _), words)) => step.now(words),
         None => result = line,
     };
-    let ended = run(&mut command, patience, &mut each, &mut |_| false).await;
+    let ended = run(&mut command, ctx.patience(RUN_MAX), &mut each, &mut |_| false).await;
     let Ended { code, said } = ended.map_err(|e| Fail::unfit("can't run plait-node", e.to_string()))?;
     match serde_json::from_str(&result) {
         Ok(result) if code == Some(0) => Ok(result),

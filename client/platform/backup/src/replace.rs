@@ -108,7 +108,7 @@ impl Replace {
         let quiet = ctx.silent();
         down::down(&quiet, false).await?;
         let read = match up::up(&quiet, &unseen(self.flags.clone()), None).await {
-            Ok(_) => from_a_node(repository, &quiet, "ids", None, None, &[]).await.map(|(_, ids)| ids),
+            Ok(_) => from_a_node(&repository.ctx, &quiet, "ids", None, None, &[]).await.map(|(_, ids)| ids),
             Err(fail) => Err(fail),
         };
         self.stop(&quiet).await?;

@@ -17,7 +17,6 @@ use plait_control::version::Version;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::ffi::OsStr;
 use std::fs::File;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -218,16 +217,6 @@ impl Repository {
     /// The address, and the file with the key.
     pub fn whereabouts(&self) -> (String, PathBuf) {
         self.stored.whereabouts(&self.dir)
-    }
-
-    pub(crate) async fn node(
-        &self,
-        what: &str,
-        words: &[&OsStr],
-        progress: Option<program::Progress<'_>>,
-    ) -> Res<Value> {
-        program::node(operation::input(&self.ctx.place)?, self.ctx.patience(RUN_MAX), what, words, progress)
-            .await
     }
 
     /// The cluster that is being made from a backup.

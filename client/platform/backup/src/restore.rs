@@ -9,7 +9,7 @@ use crate::program::watched;
 use crate::rename::rename;
 use crate::replace::Replace;
 use crate::repository::{Backup, Repository};
-use crate::{code, services};
+use crate::{code, program, services};
 use plait_control::backups::Record;
 use plait_control::cluster::effects::TLS_FILES;
 use plait_control::cluster::{self, Cluster, Origin, Setting};
@@ -100,7 +100,7 @@ pub fn free_base(place: &Place, first: u16) -> Res<u16> {
 }
 
 /// A new cluster with the settings of the backup. Its ports are chosen when it starts, because loading may take long.
-fn described(ctx: &Context, contents: &Path, real: &[Service]) -> Res<Cluster> {
+pub(crate) fn described(ctx: &Context, contents: &Path, real: &[Service]) -> Res<Cluster> {
     let path = contents.join("cluster.toml");
     let mut cluster =
         Cluster::like(&std::fs::read_to_string(&path).map_err(|e| Fail::file("read", &path, &e))?)?;
@@ -161,6 +161,14 @@ fn real_of(place: &Place, backup: &Backup, old: Option<&Cluster>, options: &Opti
     if real.is_empty() { Ok(real) } else { real::check_programs(place, &real).map(|()| real) }
 }
 
+/// Gives a new cluster its place. Returns the configuration with which `plait-node backup load` makes its nodes.
+pub(crate) fn settle(cluster: &mut Cluster, place: &Place, flags: &[String]) -> Res<PathBuf> {
+    cluster.save(place)?;
+    let settings = cluster::settings(cluster, &cluster::keys()?, flags, &|_| None)?;
+    let config = place.home.join("node.toml");
+    home::write(&config, &cluster::node_toml(place, cluster, &settings, Slot::ALL[0])).map(|()| config)
+}
+
 /// Writes the files of a stopped cluster into the scratch directory. `ids` is a file of counters that no id may go below.
 /// `own_files` is the directory with the user's files for real servers. Returns the counts, and the definitions that are left out.
 async fn build(
@@ -173,17 +181,14 @@ async fn build(
     own_files: &Path,
 ) -> Res<(Value, Vec<String>)> {
     let scratch = repository.scratch();
-    cluster.save(&scratch)?;
-    let settings = cluster::settings(&cluster, &cluster::keys()?, flags, &|_| None)?;
-    let config = scratch.home.join("node.toml");
-    home::write(&config, &cluster::node_toml(&scratch, &cluster, &settings, Slot::ALL[0]))?;
+    let config = settle(&mut cluster, &scratch, flags)?;
     let mut words: Vec<&OsStr> = vec![config.as_ref(), contents.as_ref()];
     words.extend(ids.into_iter().flat_map(|ids| ["--ids".as_ref(), ids.as_os_str()]));
     let real = format!("--real={}", choice::words(&cluster.real()));
     let load = [&["load".as_ref(), real.as_ref()], &words[..]].concat();
     let loaded = run
         .step("load", "making the nodes from it", async |step| {
-            repository.node("the backup was not restored", &load, Some((step, 0))).await
+            program::node(&repository.ctx, "the backup was not restored", &load, Some((step, 0))).await
         })
         .await?;
     services::copy_files(own_files, &scratch.dir(), &cluster.real())?;
@@ -374,10 +379,14 @@ async fn compare(run: &Run<'_>, repository: &Repository, backup: Backup, content
         if tables.is_ok_and(|script| !script.contains(&format!("`{}`", ready::TABLE))) {
             ready::drop_table(&up.cluster, &up.login, Instant::now() + DROP_MAX).await?;
         }
-        from_a_node(repository, &ctx, "dump", Some(&again), Some(step), &[]).await?;
-        repository
-            .node("they were not compared", &["compare".as_ref(), contents.as_ref(), again.as_ref()], None)
-            .await
+        from_a_node(&repository.ctx, &ctx, "dump", Some(&again), Some(step), &[]).await?;
+        program::node(
+            &repository.ctx,
+            "they were not compared",
+            &["compare".as_ref(), contents.as_ref(), again.as_ref()],
+            None,
+        )
+        .await
     });
     let found = found.await?;
     // Each start of a cluster writes this table.

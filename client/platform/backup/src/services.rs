@@ -1,5 +1,6 @@
 //! The real services in a backup: which of them a restored cluster runs, their settings, and filling them.
 
+use crate::program;
 use crate::repository::Repository;
 use crate::restore::{left_out, unseen};
 use plait_control::cluster::{Cluster, REAL};
@@ -64,9 +65,13 @@ pub(crate) async fn fill(
                 });
                 let words: Vec<&OsStr> =
                     ["fill".as_ref()].into_iter().chain(targets).chain(words.iter().copied()).collect();
-                let filled = repository
-                    .node(&format!("the backup was not restored into {programs}"), &words, Some((step, 0)))
-                    .await?;
+                let filled = program::node(
+                    &repository.ctx,
+                    &format!("the backup was not restored into {programs}"),
+                    &words,
+                    Some((step, 0)),
+                )
+                .await?;
                 down::down(&quiet, false).await.map(|_| left_out(&filled))
             });
         lost = step.await?;
