@@ -61,7 +61,7 @@ impl Pair {
     fn new(opponent: Opponent, command: &str, rival: &str) -> Pair {
         let lines = [command, rival].map(str::to_owned);
         let names = match opponent {
-            Opponent::Rival(_) => telling::names(&lines),
+            Opponent::Rival(number) => telling::names(&lines, number),
             Opponent::SecondOrder => ["an order", "a second order"].map(str::to_owned),
             Opponent::SameOrder => ["an order", "the same order again"].map(str::to_owned),
         };

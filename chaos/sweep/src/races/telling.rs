@@ -32,17 +32,20 @@ const ONE_ORDER: &str =
     "Let both operations lock their rows in the same order, and repeat a transaction after error 1213.";
 const RETRY: &str = "Repeat the whole transaction after error 1213.";
 
-/// Short names for two command lines: the words in which they differ.
-pub(super) fn names(lines: &[String; 2]) -> [String; 2] {
+/// Short names for the command and the rival with this `number`: the words in which their lines differ, if those are few.
+pub(super) fn names(lines: &[String; 2], number: usize) -> [String; 2] {
     let [one, other] = lines.each_ref().map(|line| Vec::from_iter(line.split_whitespace()));
     let shared = |alike: usize| alike.min(one.len().min(other.len()).saturating_sub(1));
     let start = shared(one.iter().zip(&other).take_while(|(a, b)| a == b).count());
     let end =
         shared(start + one.iter().rev().zip(other.iter().rev()).take_while(|(a, b)| a == b).count()) - start;
 
-    let names =
-        [&one, &other].map(|words| code(&plain(&words[start..words.len() - end].join(" "), NAME_CHARS_MAX)));
-    if names[0] == names[1] { ["the command", "its rival"].map(str::to_owned) } else { names }
+    let names = [&one, &other].map(|words| words[start..words.len() - end].join(" "));
+    let is_readable = |name: &String| name.chars().count() <= NAME_CHARS_MAX && !name.contains(['"', '\'']);
+    if names[0] != names[1] && names.iter().all(is_readable) {
+        return names.map(|name| code(&plain(&name, NAME_CHARS_MAX)));
+    }
+    ["the command".to_owned(), if number == 1 { "its rival".to_owned() } else { format!("rival {number}") }]
 }
 
 impl Pair {
@@ -86,6 +89,19 @@ impl Pair {
             );
         }
         shared.into_iter().cloned().collect()
+    }
+
+    /// True if a read has the answer of each serial run in which its side comes first, and of none in which it comes second.
+    fn has_missed_rival(&self, read: &Request) -> bool {
+        let answers = |first: Side| {
+            let requests = self.runs_of(Serial { first, is_alone: false }).flatten();
+            let same = requests.filter(|it| (it.side, it.key, it.nth) == (read.side, read.key, read.nth));
+            same.map(|it| &it.returned).collect::<BTreeSet<_>>()
+        };
+        let as_second = answers(read.side.other());
+        answers(read.side) == [&read.returned].into()
+            && !as_second.is_empty()
+            && !as_second.contains(&read.returned)
     }
 
     /// An anomaly as a clause.
@@ -204,6 +220,14 @@ struct Shown<'a> {
     footprint: Footprint,
 }
 
+/// True if a write has changed a table or the key of a read.
+fn changes(write: &Request, read: &Request) -> bool {
+    let is_read = |target: &String| {
+        read.tables.contains(target) || read.service == Service::Cache && *target == read.name
+    };
+    write.is_stored && write.service == read.service && write.targets.iter().any(is_read)
+}
+
 /// True if a commit of the other side meets this step, and comes before a further write of its own side.
 fn is_split(shown: &[Shown<'_>], at: usize) -> bool {
     let (step, side) = (&shown[at], shown[at].request.side);
@@ -255,7 +279,10 @@ impl Runner<'_> {
         }
 
         let is_needed = |it: &Request| {
-            it.outcome != Outcome::Done || it.was_blocked || stale.is_some_and(|read| std::ptr::eq(read, it))
+            it.outcome != Outcome::Done
+                || it.was_blocked
+                || stale
+                    .is_some_and(|read| std::ptr::eq(read, it) || it.side != read.side && changes(it, read))
         };
         let mut has_written = [false; 2];
         steps.retain(|Shown { request, .. }| {
@@ -269,11 +296,11 @@ impl Runner<'_> {
         });
 
         if steps.len() > STEPS_MAX {
-            // A side keeps its first read.
+            // A side keeps its first read that has found something.
             let mut has_read = [false; 2];
             steps.retain(|Shown { request, .. }| {
                 request.kind != Kind::Read
-                    || !std::mem::replace(&mut has_read[request.side.at()], true)
+                    || request.yields > 0 && !std::mem::replace(&mut has_read[request.side.at()], true)
                     || is_needed(request)
             });
         }
@@ -316,13 +343,7 @@ impl Runner<'_> {
     }
 
     /// The read whose table or key the other side has changed before the reader's next write.
-    fn stale_read<'a>(&self, shown: &[Shown<'a>], focus: &[Column]) -> Option<&'a Request> {
-        let changes = |write: &Request, read: &Request| {
-            let is_read = |target: &String| {
-                read.tables.contains(target) || read.service == Service::Cache && *target == read.name
-            };
-            write.is_stored && write.service == read.service && write.targets.iter().any(is_read)
-        };
+    fn stale_read<'a>(&self, pair: &Pair, shown: &[Shown<'a>], focus: &[Column]) -> Option<&'a Request> {
         let is_stale = |at: &usize| {
             let read = shown[*at].request;
             read.kind == Kind::Read
@@ -332,12 +353,15 @@ impl Runner<'_> {
         let requests = || shown.iter().map(|it| it.request);
         let last_write = requests().filter(|it| it.is_stored && self.uses(it, focus)).max_by_key(|it| it.at);
 
-        // The best is one of the data in focus, by the side that has written that last, and has then changed what it had read.
+        // Without proof, the best is one of the data in focus, by the side that has written that last, and has then changed
+        // what it had read.
         let blame = |read: &&Request| {
             (
+                pair.has_missed_rival(read),
                 self.uses(read, focus),
                 last_write.is_some_and(|write| write.side == read.side),
                 requests().any(|it| it.side == read.side && it.sent > read.sent && changes(it, read)),
+                read.yields > 0,
             )
         };
         (0..shown.len()).rev().filter(is_stale).map(|at| shown[at].request).max_by_key(blame)
@@ -398,7 +422,7 @@ impl Runner<'_> {
     pub(super) fn tell(&self, pair: &Pair, race: Race, heat: &Heat, anomaly: &Anomaly) -> Finding {
         let (shown, effect) = (self.meeting(pair, heat), self.effect_of(heat));
         let focus = pair.focus(anomaly);
-        let stale = self.stale_read(&shown, &focus);
+        let stale = self.stale_read(pair, &shown, &focus);
         let (reaction, remedy) = Self::explanation(pair, heat, &shown, anomaly, stale);
         let has_values = !self.options.no_values;
 
@@ -445,8 +469,9 @@ fn two_commands_are_named_by_the_words_in_which_they_differ() {
         ("./pay.sh", "./cancel.sh now", ["`./pay.sh`", "`./cancel.sh now`"]),
         ("sh a", "sh a again", ["`a`", "`a again`"]),
         ("sh a", "sh  a", ["the command", "its rival"]),
+        (r#"api move '{"id":1}'"#, r#"api move '{"id":2}'"#, ["the command", "its rival"]),
         ("", "a", ["``", "`a`"]),
     ] {
-        assert_eq!(names(&[one, other].map(str::to_owned)), wanted);
+        assert_eq!(names(&[one, other].map(str::to_owned), 1), wanted);
     }
 }
