@@ -276,6 +276,7 @@ fn the_path_of_an_application() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_path_of_a_consistency_claim() {
     follow("readme-3", "docs/guides/simulator.md", "Test a consistency claim");
 }

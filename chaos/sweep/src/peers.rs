@@ -65,7 +65,9 @@ pub(crate) fn others(
             let is_database = DATABASE_PORTS.contains(&peer.port()) || names_database(&program);
 
             let is_known = is_local && (is_of_cluster(peer.port()) || is_own(peer.port()) && !is_database);
-            (!is_known && !is_own(*own_port) && peer.port() != DNS_PORT)
+            // The copies of the cluster are descendants too.
+            let is_accepted = is_own(*own_port) || is_of_cluster(*own_port);
+            (!is_known && !is_accepted && peer.port() != DNS_PORT)
                 .then(|| Server { address: peer.to_string(), is_database })
         }
         Seen::Unix(path) => names_database(&path.file_name()?.to_string_lossy())

@@ -136,6 +136,7 @@ fn a_site_that_refuses_the_connection_has_refused_the_order() {
 }
 
 #[test]
+#[ignore = "nightly"]
 fn the_model_and_the_real_site_give_the_same_kinds_of_outcome() {
     let (real, modelled) = (Site::new(), Site::new());
     if real.up("site", &[]).is_none() {

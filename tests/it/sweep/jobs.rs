@@ -31,6 +31,7 @@ fn assert_alike(cluster: &Cluster, command: &str, options: &[&str], code: i32) {
 
     assert_eq!(fates(&shared), fates(&alone));
     assert_eq!((&shared["usual"], &shared["doubts"]), (&alone["usual"], &alone["doubts"]));
+    assert!(!shared["outside"].to_string().contains("effects at"), "{shared:#}");
     assert_eq!(cluster.shell("sort -u jobs").ok().out, "1\n2\n3\n");
     assert_eq!(is_unused(&cluster.home.join("tmp")), Ok(()));
 }

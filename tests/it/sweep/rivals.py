@@ -42,6 +42,17 @@ def in_sql(word):
         if sql.execute("SELECT 1 FROM sale WHERE id = 1 AND state = 'used'"):
             raise ValueError("it is used")
         sql.execute("UPDATE sale SET state = 'used' WHERE id = 1")
+    elif word in ("fill", "refund-and-clear"):
+        import redis
+
+        cache = redis.from_url(os.environ["REDIS_URL"])
+        if word == "fill":
+            sql.execute("SELECT state FROM sale WHERE id = 1")
+            cache.set("state", sql.fetchone()[0])
+        else:
+            sql.execute("UPDATE sale SET state = 'closed' WHERE id = 1")
+            sql.execute("COMMIT")
+            cache.delete("state")
     elif word == "blink":
         for state in ("on", "off"):
             sql.execute("UPDATE sale SET state = %s WHERE id = 2", [state])

@@ -89,6 +89,9 @@ fn each_kind_of_race_has_its_verdict() {
     has(&first_finding(&race(&cluster, ["double", "double"], &[]), "not-serial")["remedy"], "WATCH");
     verdict(&race(&cluster, ["guarded-double", "guarded-double"], &[]), 0);
 
+    let stale = first_finding(&race(&cluster, ["fill", "refund-and-clear"], &[]), "not-serial");
+    has(&stale["remedy"], "No transaction spans SQL and the cache");
+
     let twice = first_finding(&race(&cluster, ["blink", "compare"], &[]), "not-serial");
     has(&twice["failure"], "runs up to");
 

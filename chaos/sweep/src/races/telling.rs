@@ -28,6 +28,8 @@ const LOCK_THE_READ: &str = "Let one statement test and change the data, or read
 const WATCH_THE_READ: &str =
     "Let one command or one script test and change the key, or WATCH it before you read it.";
 const ONE_TRANSACTION: &str = "Put the parts of the operation into one transaction.";
+const ONE_LOCK: &str = "No transaction spans SQL and the cache. Let both operations hold one lock during these steps, \
+    or store a version with the cached value, and write only newer ones.";
 const ONE_ORDER: &str =
     "Let both operations lock their rows in the same order, and repeat a transaction after error 1213.";
 const RETRY: &str = "Repeat the whole transaction after error 1213.";
@@ -41,7 +43,11 @@ pub(super) fn names(lines: &[String; 2], number: usize) -> [String; 2] {
         shared(start + one.iter().rev().zip(other.iter().rev()).take_while(|(a, b)| a == b).count()) - start;
 
     let names = [&one, &other].map(|words| words[start..words.len() - end].join(" "));
-    let is_readable = |name: &String| name.chars().count() <= NAME_CHARS_MAX && !name.contains(['"', '\'']);
+    let is_readable = |name: &String| {
+        name.chars().count() <= NAME_CHARS_MAX
+            && name.contains(char::is_alphabetic)
+            && !name.contains(['"', '\''])
+    };
     if names[0] != names[1] && names.iter().all(is_readable) {
         return names.map(|name| code(&plain(&name, NAME_CHARS_MAX)));
     }
@@ -387,6 +393,16 @@ impl Runner<'_> {
             };
         }
 
+        // The usual remedies need a step and its side's next write in one service.
+        let remedy_after = |step: &Request, usual: &'static str| {
+            let mut later =
+                shown.iter().map(|it| it.request).filter(|it| it.side == step.side && it.sent > step.sent);
+            if later.find(|it| it.is_stored).is_some_and(|write| write.service != step.service) {
+                ONE_LOCK
+            } else {
+                usual
+            }
+        };
         if let Some(read) = stale {
             let (own, other, shape) = (name(read.side), name(read.side.other()), code(&read.shape));
             let (data, remedy) = if read.service == Service::Sql {
@@ -398,7 +414,7 @@ impl Runner<'_> {
                 format!(
                     "After {own} had read with {shape}, {other} wrote to the same {data}. Then {own} wrote."
                 ),
-                remedy,
+                remedy_after(read, remedy),
             );
         }
         let commit = (0..shown.len())
@@ -413,7 +429,7 @@ impl Runner<'_> {
                         name(it.side),
                         name(it.side.other())
                     ),
-                    ONE_TRANSACTION,
+                    remedy_after(it, ONE_TRANSACTION),
                 )
             })
             .unwrap_or_default()
@@ -470,7 +486,8 @@ fn two_commands_are_named_by_the_words_in_which_they_differ() {
         ("sh a", "sh a again", ["`a`", "`a again`"]),
         ("sh a", "sh  a", ["the command", "its rival"]),
         (r#"api move '{"id":1}'"#, r#"api move '{"id":2}'"#, ["the command", "its rival"]),
-        ("", "a", ["``", "`a`"]),
+        ("add 7", "add 30", ["the command", "its rival"]),
+        ("", "a", ["the command", "its rival"]),
     ] {
         assert_eq!(names(&[one, other].map(str::to_owned), 1), wanted);
     }

@@ -114,12 +114,18 @@ pub async fn hit(ctx: &Context, id: Option<&str>, patience: Duration) -> Res<Hit
 /// Ends the hold `id`, or all holds, and returns their ids.
 pub async fn release(ctx: &Context, id: Option<&str>) -> Res<Vec<String>> {
     let mut holds = talk::view(&ctx.place).await?.faults;
-    holds.retain(|fault| fault.text.starts_with("aim hold") && id.is_none_or(|id| fault.id == id));
+    holds.retain(|fault| fault.text.starts_with("aim hold"));
+    let known: Vec<String> = holds.iter().map(|hold| format!("{} ({})", hold.id, hold.text)).collect();
+
+    holds.retain(|hold| id.is_none_or(|id| hold.id == id));
     if holds.is_empty() {
         let what = id.map_or("there is no hold".to_owned(), |id| format!("there is no hold '{id}'"));
-        return Err(
+        return Err(if known.is_empty() {
             Fail::state(what, "none was aimed, or it is released").next(ctx.command("aim hold COMMIT"))
-        );
+        } else {
+            Fail::state(what, format!("a hold is named by its id: {}", known.join(", ")))
+                .next(format!("release all: {}", ctx.command("aim release")))
+        });
     }
 
     for hold in &holds {
