@@ -493,6 +493,7 @@ impl Runner<'_> {
         let runs: Vec<&Ran> = last.iter().map(|sample| &sample.ran).collect();
         self.learn_requests(&runs);
         self.learn_times(&runs);
+        self.ends_with_command = !self.baseline.works_later;
         self.learn_effect(last, of_start);
         self.find_blind_spots(&runs).await?;
 

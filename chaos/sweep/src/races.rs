@@ -356,6 +356,7 @@ impl Runner<'_> {
         race: Race,
     ) -> Res<(Fate, String)> {
         self.stage.ledger.note("aim", &race.to_string());
+        self.ends_with_command = pair.quiet.is_zero();
         let heat = self.run_race(pair, race).await?;
         if let Some(why) = missed(pair, race, &heat) {
             return Ok((Fate::NotReached, why));
@@ -428,6 +429,7 @@ impl Runner<'_> {
             let entry = &mut raced.entries[at];
             (entry.fate, entry.why, entry.took) = (fate, why, began.elapsed());
         }
+        self.ends_with_command = false;
         Ok(())
     }
 

@@ -216,6 +216,8 @@ pub(crate) struct Runner<'a> {
     pub start: Option<Start>,
     /// The same from before the warm-up.
     pub first_start: Option<Start>,
+    /// True once the present operations are known to write nothing after their commands have ended.
+    pub ends_with_command: bool,
     pub connections: BTreeSet<Seen>,
     watched_runs: usize,
     /// The queues in which a job has stayed for all of `--wait-limit`.
@@ -307,6 +309,7 @@ impl<'a> Runner<'a> {
             ignored: BTreeSet::new(),
             start: None,
             first_start: None,
+            ends_with_command: false,
             connections: BTreeSet::new(),
             watched_runs: 0,
             dead_ends: BTreeSet::new(),
@@ -411,9 +414,7 @@ impl<'a> Runner<'a> {
     /// Does what `--reset` and `--before` ask for. Returns the failure of `--before`.
     async fn reset(&mut self, branch: Branch, orders: &[u64]) -> Res<Option<String>> {
         if let Some(start) = if branch == Branch::First { &self.first_start } else { &self.start } {
-            let is_alone = self.baseline.is_known()
-                && !self.baseline.works_later
-                && self.options.check_commands.is_empty();
+            let is_alone = self.ends_with_command && self.options.check_commands.is_empty();
             self.gauge.reset(start, &self.naming, is_alone).await?;
             if self.subject.orders.is_some() {
                 self.count(&[], true).await?;
