@@ -216,8 +216,8 @@ impl Choice<'_> {
             Some("the file of accepted effects leaves this fault out")
         } else if matches!(failure, Failure::PipelineLost | Failure::CacheRestart) {
             None
-        } else if failure == Failure::ReadOnly && has_written() {
-            Some("its connection has this case at its first write")
+        } else if failure == Failure::ReadOnly {
+            has_written().then_some("its connection has this case at its first write")
         } else if !is_about_data(request) {
             Some("it only sets its connection up")
         } else if failure == Failure::AnswerLost && !request.commits {
@@ -372,6 +372,44 @@ impl SlowCases {
         };
         if tried.runs.first().is_some_and(is_endured) {
             self.endured.insert(SlowCases::kind(tried.case.failure, request));
+        }
+    }
+}
+
+#[test]
+fn a_long_operation_keeps_a_case_of_each_fault_whatever_its_first_write_is() {
+    for first in [Kind::LockingRead, Kind::Write] {
+        let request = |kind: Kind| {
+            let commits = kind == Kind::Commit;
+            Request {
+                kind,
+                commits,
+                may_commit: commits,
+                may_conflict: kind > Kind::Read,
+                ..Request::default()
+            }
+        };
+        let kinds =
+            [vec![Kind::Read; SHORT_RUN_MAX], vec![first, Kind::Read, Kind::Write, Kind::Commit]].concat();
+        let requests: Vec<Request> = kinds.into_iter().map(request).collect();
+        let choice = Choice {
+            branch: Branch::Usual,
+            requests: &requests,
+            baseline: &Baseline::default(),
+            options: &Options::default(),
+            accepted: &Accepted::default(),
+            judges_races: true,
+            has_company: false,
+        };
+
+        for failure in Failure::SWEPT {
+            let possible: Vec<usize> =
+                (0..requests.len()).filter(|at| choice.is_possible(failure, *at)).collect();
+            let is_tried = possible.iter().any(|at| choice.needless(failure, *at, true).is_none());
+            assert!(
+                is_tried || possible.is_empty() && failure != Failure::ReadOnly,
+                "{first:?}, {failure:?}"
+            );
         }
     }
 }
