@@ -1,4 +1,4 @@
-//! Copies a running cluster on the way of a backup and its restore, but without a repository.
+//! Copies a running cluster. It makes a backup and restores it, without storing it in a repository.
 
 use crate::create::{from_a_node, save_settings};
 use crate::program;
@@ -24,7 +24,7 @@ pub async fn start(ctx: &Context, contents: &Path, copies: &[Context]) -> Res<()
         let words = ["load".as_ref(), real.as_ref(), config.as_ref(), contents.as_ref()];
         let loaded = program::node(ctx, NOT_COPIED, &words, None).await?;
         if let Some(lack) = [left_out(&dumped), left_out(&loaded)].concat().first() {
-            return Err(Fail::state(NOT_COPIED, lack));
+            return Err(Fail::state(NOT_COPIED, lack).next("correct or drop that definition, and try again"));
         }
     }
 
